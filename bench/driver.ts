@@ -53,7 +53,16 @@ export type Command =
     }
   | {
       readonly type: 'jobs'
-      readonly what: 'together' | 'backlog' | 'idle' | 'transaction' | 'replicas' | 'remote' | 'waiting' | 'tenants'
+      readonly what:
+        | 'together'
+        | 'bulk'
+        | 'backlog'
+        | 'idle'
+        | 'transaction'
+        | 'replicas'
+        | 'remote'
+        | 'waiting'
+        | 'tenants'
     }
   | { readonly type: 'sends'; readonly what: 'chain' | 'cpu'; readonly windowMs: number }
   | { readonly type: 'pages'; readonly what: 'edits' | 'idle' | 'change' | 'many' | 'stuck'; readonly windowMs: number }

@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util'
 import type { Measure } from './runner/measure.ts'
 import { chooseMeasures, MEASURES } from './measures.ts'
-import { type Column, COLUMNS, type LinkPlan, LINKS, systemOf } from './network/plan.ts'
+import { type Column, COLUMNS, type LinkPlan, LINKS, RIVALS, systemOf } from './network/plan.ts'
 import { type PairName, PAIRS } from './runner/pair.ts'
 
 export interface Options {
@@ -18,7 +18,7 @@ export interface Options {
   readonly profile: boolean
 }
 
-const PAIR_NAMES = [...Object.keys(PAIRS), 'grpc']
+const PAIR_NAMES = [...Object.keys(PAIRS), ...RIVALS]
 
 const USAGE = `npm run bench                                   both tables
 npm run bench -- --only=network                 two hosts: ${LINKS.map(({ id }) => id).join(', ')}

@@ -63,6 +63,7 @@ export const ENTITY_MEASURES: readonly Measure[] = [
     ['deleted', 'the same, with the deletion after keepMs', 'jobs/s'],
     ['deletedOverBest', '    over the best on PostgreSQL', '×'],
   ]),
+  measureJobs('bulk', whyNoRedis, besideQueues('jobs, enqueued 1,000 at a time and run', [], [], [])),
   measureJobs('backlog', whyNoRedis, besideQueues('jobs, draining a backlog', [], [], [])),
   measureJobs('idle', () => undefined, [
     ['ours', 'an idle queue, from enqueue to start', 'ms'],

@@ -11,7 +11,7 @@ export interface Setup {
   readonly host: string
   readonly key: string
   readonly cert: string
-  /** The folder in which grpc-js is installed. */
+  /** The folder in which the rivals are installed. */
   readonly tools: string | undefined
   /** What the callee said when it was ready. */
   readonly invitation: string

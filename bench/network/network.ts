@@ -1,13 +1,13 @@
-// The headline table: greenroom, a TLS socket and grpc-js between two hosts.
+// The headline table: greenroom, a TLS socket and three rivals between two hosts.
 import { prepareChildEntry } from '../../nursery/process/child-entry.ts'
 import { installTools } from '../../test/support/installed.ts'
 import type { Reading } from '../driver.ts'
 import type { Options } from '../options.ts'
-import type { Column, Work } from './plan.ts'
+import { type Column, RIVALS, type Work } from './plan.ts'
 import { head, type NetworkRow, printed, rowOf } from './table.ts'
 import { TwoHosts, whyNoTwoHosts } from './two-hosts.ts'
 
-const GRPC = '@grpc/grpc-js@1.14.7'
+const PACKAGES = ['@grpc/grpc-js@1.14.7', 'protomux-rpc@1.10.0', '@hyperswarm/secret-stream@6.9.2', 'zeromq@6.8.0']
 /** The warm-up turn of each workload, as a multiple of a counted turn. */
 const WARM_UP: Readonly<Record<Work, number>> = {
   calls: 2,
@@ -27,13 +27,13 @@ export async function measureNetwork(options: Options, print: (line: string) => 
     console.error(`the table between two hosts is skipped: ${reason}`)
     return []
   }
-  const tools = options.columns.includes('grpc') ? await installGrpc() : undefined
-  const columns = options.columns.filter((column) => column !== 'grpc' || tools !== undefined)
+  const tools = options.columns.some(isRival) ? await installRivals() : undefined
+  const columns = options.columns.filter((column) => !isRival(column) || tools !== undefined)
   // A root that had to build the boot bundle would count the bundler's memory.
   await prepareChildEntry()
   const rounds = Math.ceil(options.rounds / 2)
   print(`\nTWO HOSTS, over TCP: medians of ${rounds} rounds. CPU and memory are sums over both ends`)
-  print('child, root: greenroom, to an actor and to its root. /root, /tls, /grpc: the child over that column')
+  print('child, root: greenroom, to an actor and to its root. /root, /tls and so on: the child over that column')
   const all: NetworkRow[] = []
   for (const link of options.links) {
     await using hosts = new TwoHosts(link)
@@ -49,11 +49,15 @@ export async function measureNetwork(options: Options, print: (line: string) => 
   return all
 }
 
-async function installGrpc(): Promise<string | undefined> {
+function isRival(column: Column): boolean {
+  return RIVALS.some((rival) => rival === column)
+}
+
+async function installRivals(): Promise<string | undefined> {
   try {
-    return await installTools(GRPC)
+    return await installTools(...PACKAGES)
   } catch (error) {
-    console.error(`the grpc column is skipped: ${(error as Error).message}`)
+    console.error(`the columns ${RIVALS.join(', ')} are skipped: ${(error as Error).message}`)
     return undefined
   }
 }

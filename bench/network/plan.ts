@@ -1,11 +1,14 @@
 import type { LinkShape } from '../../test/support/slow-link.ts'
 
+/** grpc-js, hyperswarm's RPC and ZeroMQ, which are installed on demand. */
+export const RIVALS = ['grpc', 'hyper', 'zmq'] as const
+
 /** `child` and `root` are greenroom: an actor on the other host, and the root that started it. */
-export const COLUMNS = ['child', 'root', 'tls', 'grpc'] as const
-export type Column = (typeof COLUMNS)[number]
+export type Column = 'child' | 'root' | 'tls' | (typeof RIVALS)[number]
+export const COLUMNS: readonly Column[] = ['child', 'root', 'tls', ...RIVALS]
 
 /** The only ports that the router passes. */
-export const PORTS = { greenroom: 4_001, tls: 4_002, grpc: 4_003 } as const
+export const PORTS = { greenroom: 4_001, tls: 4_002, grpc: 4_003, hyper: 4_004, zmq: 4_005 } as const
 export type System = keyof typeof PORTS
 
 export function systemOf(column: Column): System {

@@ -11,6 +11,7 @@ const ON_POSTGRES: readonly RivalName[] = ['batched', 'boss', 'graphile', 'bullm
 
 const COMPARISONS = {
   together: compareWithDeletion,
+  bulk: () => compareRates('bulk'),
   backlog: () => compareRates('backlog'),
   idle: compareIdle,
   transaction: () => takeTurn('transaction-turn.ts'),

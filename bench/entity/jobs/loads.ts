@@ -6,6 +6,7 @@ import { allowJobs, nextJobs } from './work.ts'
 
 export const JOBS: number = scaled(5_000)
 export const WARM_JOBS: number = scaled(3_000)
+const BULK_JOBS = scaled(1_000)
 const IDLE_JOBS = scaled(100)
 /** The rest before each job of an idle queue. */
 const IDLE_MS = 20
@@ -15,13 +16,15 @@ const POLL_MS = 5
 export interface Queue {
   /** Resolves when the job is stored. */
   enqueue(): Promise<unknown>
+  /** Stores several jobs with one call. A queue that has no such call gets that many calls at once. */
+  enqueueMany?(count: number): Promise<unknown>
   /** Whether the store still lacks the end of a job that has run. */
   isBusy(): Promise<boolean>
   /** Updates the planner's statistics, as autovacuum does for a backlog that is a minute old. */
   analyze?(): Promise<unknown>
 }
 
-export const LOADS = { together, backlog, idle }
+export const LOADS = { together, bulk, backlog, idle }
 export type LoadName = keyof typeof LOADS
 
 export function scaled(count: number): number {
@@ -63,6 +66,19 @@ export async function untilIdle(queue: Queue): Promise<void> {
 
 async function together(queue: Queue): Promise<number> {
   return await jobsPerSecond(() => runJobs(queue, JOBS))
+}
+
+async function bulk(queue: Queue): Promise<number> {
+  return await jobsPerSecond(async () => {
+    const allHaveRun = nextJobs(JOBS)
+    for (let left = JOBS; left > 0; left -= BULK_JOBS) await enqueueMany(queue, BULK_JOBS)
+    await allHaveRun
+    await untilIdle(queue)
+  })
+}
+
+async function enqueueMany(queue: Queue, count: number): Promise<void> {
+  await (queue.enqueueMany?.(count) ?? Promise.all(Array.from({ length: count }, () => queue.enqueue())))
 }
 
 async function backlog(queue: Queue): Promise<number> {

@@ -30,6 +30,7 @@ const COUNT_POLL_MS = 50
 const TURNS = {
   together: () => compared(job, LOADS.together),
   deleted: () => compared(deletedJob, whileDeleting),
+  bulk: () => compared(job, LOADS.bulk),
   backlog: () => compared(job, LOADS.backlog),
   idle: () => compared(job, LOADS.idle),
   waiting: (count: number) => asReplica(job, () => withWaiting(scaled(count))),

@@ -16,18 +16,20 @@ const GRAPHILE_BATCHES = { localQueue: { size: BATCH }, completeJobBatchDelay: 0
 type Methods<Name extends string, Result = void> = Record<Name, (...args: unknown[]) => Promise<Result>>
 type Class<Instance> = new (...args: unknown[]) => Instance
 
-interface Graphile extends Methods<'run', Methods<'addJob' | 'stop'>> {
+interface Graphile
+  extends Methods<'run', Methods<'addJob' | 'stop'>>, Methods<'makeWorkerUtils', Methods<'addJobs' | 'release'>> {
   Logger: Class<unknown>
 }
 
 interface Boss {
   PgBoss: Class<
-    Methods<'start' | 'createQueue' | 'send' | 'stop'> & Methods<'work', string> & { notifyWorker(id: string): void }
+    Methods<'start' | 'createQueue' | 'send' | 'insert' | 'stop'> &
+      Methods<'work', string> & { notifyWorker(id: string): void }
   >
 }
 
 interface Bullmq {
-  Queue: Class<Methods<'add' | 'waitUntilReady' | 'close'> & Methods<'getActiveCount', number>>
+  Queue: Class<Methods<'add' | 'addBulk' | 'waitUntilReady' | 'close'> & Methods<'getActiveCount', number>>
   Worker: Class<Methods<'close'>>
   createPostgresBackend: unknown
 }
@@ -54,11 +56,11 @@ async function startBoss(stack: AsyncDisposableStack): Promise<Queue> {
       await Promise.all(jobs.slice(first, first + AT_ONCE).map(work))
   })
   stack.use(setInterval(() => boss.notifyWorker(worker), BOSS_POLL_MS))
-  return { ...checks, enqueue: () => boss.send('jobs') }
+  return { ...checks, enqueue: () => boss.send('jobs'), enqueueMany: (count) => boss.insert('jobs', copies(count, {})) }
 }
 
 async function startGraphile(stack: AsyncDisposableStack, worker: object): Promise<Queue> {
-  const { run, Logger } = (await load('graphile-worker', '0.18.0')) as Graphile
+  const { run, makeWorkerUtils, Logger } = (await load('graphile-worker', '0.18.0')) as Graphile
   const { url, ...checks } = await openDatabase(stack, 'graphile_worker.jobs')
   const runner = await run({
     connectionString: url,
@@ -69,7 +71,13 @@ async function startGraphile(stack: AsyncDisposableStack, worker: object): Promi
     preset: { worker },
   })
   stack.defer(() => runner.stop())
-  return { ...checks, enqueue: () => runner.addJob('job') }
+  const utils = await makeWorkerUtils({ connectionString: url })
+  stack.defer(() => utils.release())
+  return {
+    ...checks,
+    enqueue: () => runner.addJob('job'),
+    enqueueMany: (count) => utils.addJobs(copies(count, { identifier: 'job', payload: {} })),
+  }
 }
 
 async function startDbosQueue(stack: AsyncDisposableStack): Promise<Queue> {
@@ -100,7 +108,15 @@ async function startBullmq(stack: AsyncDisposableStack, on: 'redis' | 'postgres'
   await queue.waitUntilReady()
   const worker = new bullmq.Worker('jobs', work, { connection, concurrency: AT_ONCE }, backend)
   stack.defer(() => worker.close())
-  return { enqueue: () => queue.add('job', {}), isBusy: async () => (await queue.getActiveCount()) > 0 }
+  return {
+    enqueue: () => queue.add('job', {}),
+    enqueueMany: (count) => queue.addBulk(copies(count, { name: 'job', data: {} })),
+    isBusy: async () => (await queue.getActiveCount()) > 0,
+  }
+}
+
+function copies(count: number, job: object): object[] {
+  return Array.from({ length: count }, () => ({ ...job }))
 }
 
 /** @param openJobs the table and condition of the jobs whose ends are not stored */
