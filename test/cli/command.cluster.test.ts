@@ -432,8 +432,10 @@ describe('--timeout', () => {
   }
 
   test.each([['call'], ['stream']])('ends %s while it connects to the actor', async (subcommand) => {
-    const { code, stderr } = await whileFrozen(['circus'], subcommand, 'lion', 'troupe#hi', '--timeout', '1s')
-    expect(stderr).toContain('not done within 1000 ms, while asking lion what it serves')
+    // The time includes connecting to the mesh.
+    const ms = deadline(750)
+    const { code, stderr } = await whileFrozen(['circus'], subcommand, 'lion', 'troupe#hi', '--timeout', `${ms}ms`)
+    expect(stderr).toContain(`not done within ${ms} ms, while asking lion what it serves`)
     expect(code).toBe(6)
   })
 
