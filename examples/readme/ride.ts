@@ -6,7 +6,8 @@ const offer = workflow(import.meta, 'offer', async (flow, taxi: string, answerMs
     await flow.sleep('answer', answerMs) // A real one waits with flow.receive('answer').
     return 'accepted'
   } catch (error) {
-    await flow.shield(() => flow.step('withdraw', () => console.log(`withdrawn from the ${taxi} taxi`)))
+    const withdraw = (): void => console.log(`withdrawn from the ${taxi} taxi`)
+    await flow.shield(() => flow.step('withdraw', withdraw, { attempts: Infinity }))
     throw error
   }
 })
