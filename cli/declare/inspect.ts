@@ -106,7 +106,7 @@ function declare(declaration: Declaration) {
       ])
       .option('-i, --interval <time>', 'refresh interval, at least 250ms; default 1s', readTimeout)
       .option('--web [address]', 'serves it to a browser, on a loopback port such as :7070; default any free port')
-      .option('--act', 'with --web: lets the page stop actors, set log levels, and retry or drop timers')
+      .option('--act', 'with --web: lets the page stop actors, set log levels, steer runs, and retry or drop timers')
       .option('--demo', 'shows a demo mesh that runs in this process'),
     demo: declaration
       .screenOf('demo', "runs a demo shop on the mesh's hosts, or else on this machine, and opens the dashboard", [
