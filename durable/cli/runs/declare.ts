@@ -96,16 +96,17 @@ function declare(declaration: Declaration) {
     )
       .option(
         '--from <operation>',
-        'goes back to NAME, NAME#2, NURSERY/CHILD or NURSERY/CHILD/NAME; finished work from there runs again, with new step ids',
+        'goes back to NAME, NAME#2, NURSERY/CHILD or NURSERY/CHILD/NAME; finished work from there runs again, with new idempotency keys',
       )
       .option(
         '--ignore-clean-up',
         'goes on although steps have run in a catch or finally, also in children; only if those undo nothing',
       )
       .addOption(
-        new Option('--from-start', 'runs all of an ended run again, with its arguments and new step ids').conflicts(
-          'from',
-        ),
+        new Option(
+          '--from-start',
+          'runs all of an ended run again, with its arguments and new idempotency keys',
+        ).conflicts('from'),
       ),
     kill: ofRun('kill', 'ends a run and its children at once, without their clean-up', 'greenroom runs kill order 17'),
     pause: ofTenant('pause', 'lets the running steps of a workflow or tenant finish, and begins no others'),

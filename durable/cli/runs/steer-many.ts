@@ -20,7 +20,9 @@ import type { RunsOptions } from './declare.ts'
 /** How often it says how far it is. */
 const PROGRESS_MS = 2_000
 const PAGE_RUNS = 500
-const SHOWN_REFUSALS = 5
+const SHOWN_REASONS = 5
+const SHOWN_KEYS = 3
+const UNCHECKED = '; a dry run only counts them, and the retry may refuse some'
 const FOUND = shape.object({ key: shape.string, cursor: shape.string })
 const WORDS = { retry: ['retrying', 'retried'], cancel: ['cancelling', 'cancelled'] } as const
 
@@ -34,7 +36,7 @@ export async function steerMany(act: BulkAct, workflow: string, options: RunsOpt
     if (options.dryRun === true)
       return await (output.json
         ? output.document({ workflow, act, total })
-        : output.line(`this would try to ${act} ${runs}`))
+        : output.line(`this would try to ${act} ${runs}${act === 'retry' ? UNCHECKED : ''}`))
     if (!output.json) await output.line(`${WORDS[act][0]} ${runs}`)
     const progress = new Progress(act, output)
     const report = await changeRuns({
@@ -132,8 +134,16 @@ function showReport(act: BulkAct, { total, changed, skipped, refused }: BulkRepo
 }
 
 function refusalOf({ refused, refusals }: BulkReport, output: Output): Error {
-  if (!output.json)
-    for (const { key, reason } of refusals.slice(0, SHOWN_REFUSALS)) output.note(`${showKey(key)}: ${visible(reason)}`)
-  const more = refused > SHOWN_REFUSALS ? ': --json lists the first 100 reasons' : ''
+  if (!output.json) for (const line of showRefusals(refusals)) output.note(line)
+  const more = refused > SHOWN_KEYS ? ': --json lists the first 100 reasons' : ''
   return new CommandError('RUN_UNCHANGED', EXIT.failed, `${showCount(refused, 'run')} could not be retried${more}`)
+}
+
+/** One line for each reason, because runs that have met the same bug mostly share theirs. */
+function showRefusals(refusals: BulkReport['refusals']): string[] {
+  const byReason = [...Map.groupBy(refusals, ({ reason }) => reason)]
+  return byReason.slice(0, SHOWN_REASONS).map(([reason, runs]) => {
+    const keys = runs.slice(0, SHOWN_KEYS).map(({ key }) => showKey(key))
+    return `${keys.join(', ')}${runs.length > SHOWN_KEYS ? ' and others' : ''}: ${visible(reason)}`
+  })
 }

@@ -23,7 +23,7 @@ export async function checkKillIsOver({ run, kind, self, host }: RunRow, draft: 
     const child = await host.calls.load(pathOf(workflow!, treePrefix(kind.name, self.key) + id))
     if (!hasEnded(child))
       throw new RetryRefusal(
-        `it was killed, and its child '${showId(id)}' has not ended yet or was deleted: try again, or use --from-start`,
+        `it was killed, and its child '${showId(id)}' has not ended yet or was deleted: try again, or use --from-start, which repeats all steps with new idempotency keys`,
       )
   }
   await Promise.all(unreported.map(check))
@@ -39,7 +39,7 @@ export function checkReached(draft: Draft, trace: Trace, definition: Definition)
   if (missed.at(-1) === last && missed.every(({ isShielded }) => isShielded === true)) throw new CleanedUp(missed)
   const first = showId(missed[0]!.id)
   throw new RetryRefusal(
-    `its code no longer reaches '${first}'. If that was a clean-up which has undone nothing, use --from '${first}', and else give --from the first operation to do again. If the code has changed there, declare that in 'changes', as with renamed: { oldName: 'newName' }`,
+    `its code no longer reaches '${first}'. If that was a clean-up which has undone nothing, use --from '${first}', and else give --from the first operation to do again, which repeats finished steps with new idempotency keys. If the code has changed there, declare that in 'changes', as with renamed: { oldName: 'newName' }`,
   )
 }
 
@@ -62,7 +62,7 @@ export function checkGoesOn(draft: Draft, trace: Trace): void {
   const { failure, problem } = trace
   if (trace.shiftedStep !== undefined)
     throw new RetryRefusal(
-      `its steps '${trace.shiftedStep}' are told apart only by their order, which the fix changes: use --from '${trace.shiftedStep}', which repeats them, and in future give each its own name`,
+      `its steps '${trace.shiftedStep}' are told apart only by their order, which the fix changes: use --from '${trace.shiftedStep}', which repeats them with new idempotency keys, and in future give each its own name`,
     )
   if (problem !== undefined) throw new RetryRefusal(problem)
   if (failure === undefined) return
@@ -75,7 +75,7 @@ export function checkGoesOn(draft: Draft, trace: Trace): void {
   const caught = failures[0] && culpritOf(failures[0], draft)
   const target = caught === undefined ? 'a bad result' : `a bad result or to the failed '${showId(caught)}'`
   throw new RetryRefusal(
-    `its code still throws (${describeError(failure.error)}): deploy the fix first, or go back to ${target} with --from`,
+    `its code still throws (${describeError(failure.error)}): deploy the fix first, or go back to ${target} with --from, which repeats finished steps with new idempotency keys`,
   )
 }
 

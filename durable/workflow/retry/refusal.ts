@@ -11,7 +11,7 @@ export class CleanedUp extends RetryRefusal {
   /** @param work the operations of its clean-up */
   constructor(work: readonly OperationEntry[]) {
     super(
-      `it has cleaned up with '${showId(work[0]!.id)}', so going on could build on work that was undone. If no clean-up of it or its children undoes anything, add --ignore-clean-up. Otherwise give --from the first operation to do again, or use --from-start`,
+      `it has cleaned up with '${showId(work[0]!.id)}', so going on could build on work that was undone. If no clean-up of it or its children undoes anything, add --ignore-clean-up. Otherwise give --from the first operation to do again, or use --from-start. Both repeat finished steps with new idempotency keys`,
     )
     this.work = work
   }

@@ -26,8 +26,8 @@ test('the command says how many runs it will touch, retries or cancels them, and
 
   for (const slip of [[], ['--prefix', ''], ['--status', 'faild'], ['1', '--dry-run']])
     expect(await runs('retry', 'job', ...slip)).toMatchObject({ code: 2 })
-  expect((await runs('retry', 'job', '--status', 'failed,stuck', '--dry-run')).stdout).toBe(
-    'this would try to retry 520 runs of job',
+  expect((await runs('retry', 'job', '--status', 'failed,stuck', '--dry-run')).stdout).toMatch(
+    /520 runs of job.*only counts/,
   )
   expect(await runs('retry', 'job', '--status', 'failed')).toMatchObject({
     code: 1,
@@ -44,4 +44,22 @@ test('the command says how many runs it will touch, retries or cancels them, and
     changed: 11,
   })
   await untilCount('cancelled', 11)
+})
+
+test('a reason that many runs share is printed once, and says that going back changes their idempotency keys', async () => {
+  const payroll = declare('payroll', async (flow) => {
+    try {
+      await flow.step('pay', () => Promise.reject(new Error('the bank is down')), { attempts: 1 })
+    } catch (error) {
+      await flow.shield(() => flow.step('mark', () => {}))
+      throw error
+    }
+  })
+  await using _ = await joinMesh({ mesh: 'shop', store: 'memory:', modules: [payroll], logLevel: 'silent' })
+  await Promise.all(range(12).map((at) => payroll.get(`${at}`).start()))
+  await eventually('all have failed', async () => (await payroll.count({ where: { status: 'failed' } })) === 12)
+
+  const { code, stderr } = await runs('retry', 'payroll', '--status', 'failed')
+  expect(code).toBe(1)
+  expect(stderr.match(/--ignore-clean-up.*new idempotency keys/g)).toHaveLength(1)
 })
