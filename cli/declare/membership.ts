@@ -144,7 +144,10 @@ function withRootOptions(command: ReturnType<Declaration['ofMesh']>) {
     )
     .option('--metrics <address>', 'serves Prometheus metrics: :9464 on loopback, 0.0.0.0:9464 on all interfaces')
     .option('--dashboard [address]', 'serves the web dashboard on a loopback port; default :7070')
-    .option('--act', 'with --dashboard: lets the page stop actors, set log levels, steer runs, and retry or drop timers')
+    .option(
+      '--act',
+      'with --dashboard: lets the page stop actors, set log levels, steer runs, and retry or drop timers',
+    )
     .option('--tag <word...>', 'tags that programs can select this root by', readWords)
     .option(
       '--allow-spawn [directory]',

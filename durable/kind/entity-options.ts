@@ -85,8 +85,9 @@ export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFiel
    */
   readonly allow?: (request: EntityRequest<State>) => boolean
   /**
-   * Returns what a user sees of the state in a read, a watch or a list. It must be synchronous. A change of the state
-   * reaches nobody else, but makes watches slower. It does not filter the results of functions. Default: the whole state.
+   * Returns what a user sees of the state in a read, a watch or a list. It must be synchronous. If it changes its
+   * argument, nobody else sees that, but watches get slower.
+   * It does not filter the results of functions. Default: the whole state.
    *
    * Like `allow`, it must depend only on its arguments.
    */
@@ -183,7 +184,7 @@ export interface EntityRetryOptions<State, Args extends unknown[] = any[]> {
  * - A network partition outlasts `timeoutMs`, or 5 minutes: Each side that reaches the store uses the whole limit.
  */
 export interface EntityLimits {
-  /** The most runs at a time. Default: no limit. */
+  /** The most attempts at a time. Default: no limit. */
   readonly atOnce?: number
   /** The most runs that begin in any minute. Each replica spaces its part of them evenly. Default: no limit. */
   readonly perMinute?: number
@@ -228,8 +229,8 @@ export interface EntityScheduleOptions {
    * What happens to a time while the last run is still waiting, running or being retried. `skip` leaves it out, and
    * `queue` runs it afterwards. Default: `queue`.
    *
-   * `skipWhileOpen` is like `skip`, and also leaves a time out while a workflow's run is open that the function has given to
-   * `self.start` the last time. A `stuck` run is open too.
+   * `skipWhileOpen` is like `skip`, and also skips a time until the runs that the function last gave to
+   * `self.start` have ended. A `stuck` run is open too.
    *
    * The log and `greenroom doctor` warn of runs that pile up. `greenroom describe` and the metrics count the skipped
    * times.

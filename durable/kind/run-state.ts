@@ -64,7 +64,7 @@ export interface RunState<Result = unknown> {
   readonly problem?: string
   /** Set when it is `done`. */
   readonly result?: Result
-  /** What it has thrown, when it has `failed` or is `cancelled`. */
+  /** What it has thrown, when it has `failed` or is `cancelled`. JSON shows an `Error` as `{}`, so send its `message`. */
   readonly error?: unknown
 }
 

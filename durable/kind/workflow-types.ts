@@ -71,7 +71,7 @@ export interface WorkflowOptions<
 
 /** The limits of one tenant, or in `total` those of all together. They hold across the mesh. */
 export interface WorkflowTotals {
-  /** The most runs at a time, up to 10,000. A run that waits does not count. Default: 10,000 for a tenant, and no total. */
+  /** The most runs at a time, up to 10,000. A run does not count while it waits, also for a step's next attempt. Default: 10,000 for a tenant, and no total. */
   readonly atOnce?: number | undefined
   /**
    * The most runs that begin in any minute. They may all begin at once. Default: no limit.
@@ -210,7 +210,7 @@ export interface WorkflowRun<Args extends unknown[] = any[], Result = any, Signa
    * Cancels the run and its children, and does not wait for their clean-up. Returns false if the run is not open.
    *
    * A host that is frozen or cut off from the store loses its runs after 30 seconds, and can delay a cancel on the other hosts by a
-   * few. One that is cut off aborts its own steps before then. A step on a frozen host can still act after its block
+   * few seconds. One that is cut off aborts its own steps before then. A step on a frozen host can still act after its block
    * has ended, but it cannot commit.
    */
   cancel(): Promise<boolean>
@@ -240,6 +240,7 @@ export interface WorkflowRun<Args extends unknown[] = any[], Result = any, Signa
    * @throws GreenroomError `NO_SUCH_RUN` if the key is not started within 30 s, or is erased
    */
   result(): Promise<Result>
+  /** Returns the run's present state. A key that was never started, or was deleted, has the status `new`. */
   read(): Promise<RunState<Result>>
   /** Yields the state, and again when it changes, until the run has ended. A slow reader skips to the newest. After an outage of the store, the last state may come again. */
   watch(): AsyncGenerator<RunState<Result>, void>
