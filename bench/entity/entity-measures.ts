@@ -23,8 +23,8 @@ export const ENTITY_MEASURES: readonly Measure[] = [
   ]),
   measure('postgres', grown('PostgreSQL')),
   measureSends('chain', [
-    ['three', 'a chain of ten sends, three members', 'ms'],
-    ['one', '  one member', 'ms'],
+    ['three', 'a chain of ten sends, three replicas', 'ms'],
+    ['one', '  one replica', 'ms'],
     ['times', '    three over that', '×', { of: 'value', atMost: 1.5 }],
   ]),
   measureSends('cpu', [
