@@ -102,8 +102,14 @@ export class SimulatedHost {
       if (serving.length < step.needed) return step.meanwhile !== undefined && this.#take(step.meanwhile, peers)
     }
     if (step.type === 'join') this.learn(joinChange(this.#planned.plan, this.self))
-    else
-      this.record = step.type === 'forget' ? withoutReleases(this.#planned) : withoutCurrent(this.#planned, this.self)
+    else if (step.type === 'forget') this.record = withoutReleases(this.#planned)
+    else this.#stop()
     return true
+  }
+
+  /** Stops the release and ends its trial, as `Trials.review` does in a real host. */
+  #stop(): void {
+    this.endTrial('interrupted')
+    this.record = withoutCurrent(this.#planned, this.self)
   }
 }

@@ -24,3 +24,7 @@ test('once the faults stop, exactly the right hosts run the newest good release'
   ]
   expect([...steps, ...events].filter((event) => (counts[event] ?? 0) < 10)).toEqual([])
 })
+
+test('a rollback spreads although its command is killed and its only host is undeployed', () => {
+  expect(simulate([427_003], 300)['ends running']).toBe(1)
+})
