@@ -10,11 +10,8 @@ import type { Machines } from './machines.ts'
 import type { Host } from './network.ts'
 import { GRACE_MS, mesh, startRoot } from './routes.ts'
 
-/**
- * In `wan` it is longer than the heartbeat timeout of `loopback`. In `lan` the owner can be declared dead after 4 s,
- * and TCP needs some of that time to resend.
- */
-const HICCUP_MS = { lan: 2_500, wan: 4_000 }
+/** Longer than a placed actor's heartbeat timeout in profile `loopback`. */
+const HICCUP_MS = 4_000
 
 /** The profile that a new program takes on a host. */
 export async function profileOn(machines: Machines, host: Host, options: MeshOptions = {}): Promise<string> {
@@ -30,12 +27,12 @@ export function forgetProfile(machines: Machines, host: Host): void {
 }
 
 /** Runs a program on the second host with a worker on `up1`, and expects both to have the profile and outlast a hiccup. */
-export async function expectWorkerOutlastsHiccup(machines: Machines, profile: 'lan' | 'wan'): Promise<void> {
+export async function expectWorkerOutlastsHiccup(machines: Machines, profile: string): Promise<void> {
   const [server, laptop] = machines.hosts as [Host, Host]
   const program = await startRoot(machines, laptop, { name: 'laptop' })
   const pid = await program.spawn('laptop', 'worker', { on: 'up1', graceMs: GRACE_MS })
   machines.network.split([server], [laptop])
-  await delay(HICCUP_MS[profile])
+  await delay(HICCUP_MS)
   machines.network.heal()
   expect(await program.call('worker', 'pid')).toBe(pid)
   expect([await program.call('laptop', 'profile'), await program.call('worker', 'profile')]).toEqual([profile, profile])
