@@ -32,7 +32,8 @@ test('perSecond spreads the burst that perMinute allows', async () => {
 
 test("a total rate holds beside each tenant's", async () => {
   const limits = { by: (tenant: string) => tenant, perMinute: 1, total: { perSecond: 2 } }
-  expect(await play(limits, ['a1', 'a2', 'b1', 'c1'], oneStep)).toEqual([0, 0, 1, 60])
+  // The tenants are alike, because any of them may have the first turn.
+  expect(await play(limits, ['a1', 'a2', 'b1', 'b2', 'c1', 'c2'], oneStep)).toEqual([0, 0, 1, 60, 60, 61])
 })
 
 test('each retry counts', async () => {
