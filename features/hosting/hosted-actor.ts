@@ -1,5 +1,6 @@
 import type { Readable } from 'node:stream'
 import { targetOf } from '../../discovery/records/actor-info.ts'
+import { profiles } from '../../discovery/records/profile.ts'
 import { Cancelled, describeError, NotExposed } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
@@ -176,7 +177,9 @@ export class HostedActor {
   checkOwner(): void {
     const { runtime, order } = this.#options
     const isThere = runtime.discovery.state.registry.get(this.owner) !== undefined
-    if (!isThere && this.#ownerWasThere && !this.connected)
+    // After a silence, the mesh's verdict may rest on that silence alone. The lease decides then.
+    const mayBeOutage = this.#elapsed - this.#answered >= profiles[runtime.options.profile].suspicion.min
+    if (!isThere && this.#ownerWasThere && !this.connected && !mayBeOutage)
       this.giveUp(`its owner ${order.owner.name} cannot be reached and counts as dead`)
     this.#ownerWasThere ||= isThere
   }

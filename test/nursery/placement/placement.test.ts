@@ -1,6 +1,7 @@
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
+import { profiles } from '../../../discovery/records/profile.ts'
 import {
   ActorDied,
   BootFailed,
@@ -13,7 +14,7 @@ import {
   RemoteActorError,
   sleep,
 } from '../../../index.ts'
-import { lostEndMs } from '../../../nursery/placement/placement-times.ts'
+import { lostEndMs, placementTimes } from '../../../nursery/placement/placement-times.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { cutOff, fakeClock, openTestMesh } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
@@ -196,6 +197,31 @@ describe('the lease of a placement', () => {
           await clock.advance(lostAfterMs + 1_000)
           expect((await portal.run(whereAmI)).id).toBe(id)
         }
+        nursery.cancel()
+      })
+    })
+  })
+
+  test('outlasts a shorter partition, although the mesh declares the owner dead', async () => {
+    const leaseMs = placementTimes(profiles.wan).lostAfterMs
+    using clock = fakeClock({ mesh: true })
+    // Reconnecting takes real time, for which this profile leaves room.
+    await using mesh = await openTestMesh({ profile: 'wan' })
+    const alpha = await mesh.startActor('alpha', HOST)
+    await mesh.act(async () => {
+      const owner = currentRuntime().self
+      await openNursery(async (nursery) => {
+        const portal = await nursery.startActor('walter', { modules, on: 'alpha' })
+        const { id } = await portal.run(whereAmI)
+        {
+          using _partition = cutOff(alpha)
+          const isDead = () => alpha.act(() => findActors(owner.name).length === 0)
+          await advanceUntil(clock, 'the owner counts as dead', isDead, leaseMs)
+          await alpha.act(() => currentRuntime().network.drop(owner.id, new Error('the test pulls the plug'), 0))
+        }
+        await eventually('it is connected again', () => currentRuntime().network.isConnected(alpha.id))
+        await clock.advance(leaseMs)
+        expect((await portal.run(whereAmI)).id).toBe(id)
         nursery.cancel()
       })
     })
