@@ -76,7 +76,7 @@ export class Upstreams {
 
   constructor(runtime: ActorRuntime) {
     this.#runtime = runtime
-    runtime.drain.participants.add({ onPeerDraining: async (peer) => await this.#byId.get(peer)?.drain() })
+    runtime.drain.participants.add({ onPeerDraining: async (peer, isLast) => await this.#release(peer, isLast) })
     runtime.atEnd(
       runtime.discovery.onEvent((event) => {
         this.version += 1
@@ -95,5 +95,15 @@ export class Upstreams {
     const upstream = this.#byId.get(record.peerId) ?? new Upstream(this.#runtime.rpc.portal(targetOf(record)))
     this.#byId.set(record.peerId, upstream)
     return upstream
+  }
+
+  /**
+   * Stops calling an actor that drains. Those that drain with this root still take calls until it refuses them, so that
+   * a guest's call in transit finds a replica.
+   */
+  async #release(peer: string, isLast = false): Promise<void> {
+    const { drain, discovery, self } = this.#runtime
+    const drainsWithRoot = drain.hasBegun && discovery.state.registry.get(peer)?.root === self.id
+    if (isLast || !drainsWithRoot) await this.#byId.get(peer)?.drain()
   }
 }

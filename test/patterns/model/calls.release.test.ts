@@ -13,3 +13,6 @@ describeCalls(
   ],
   467_674,
 )
+
+// Here the gateway's root drains, and has all replicas of the guest's service.
+describeCalls([{ way: 'guest', value: 'small', event: 'drain', moment: 'argument in transit' }], 887_714)
