@@ -122,7 +122,7 @@ export class Orders {
     const variables = variablesIn(before, release.settings?.variables?.id, order.variables)
     const plan = order.plan ?? assignChange(name, release.rollout!, order.hosts)
     const accept = (record: StoredRecord, current: Release): StoredRecord =>
-      acceptOrder(record, { release: current, variables }, plan, ownHost(runtime))
+      acceptOrder(record, { release: current, variables }, plan, ownHost(runtime), this.#trials.closedRollout(name))
 
     // A conflict should show before the start. It is looked for again after it.
     accept(before, release)

@@ -21,6 +21,8 @@ interface Trial {
   lease?: LoopTimer
   /** This host's own, before it is on the disk. */
   verdict?: Verdict
+  /** Set once the host has confirmed the trial. */
+  isClosed?: boolean
 }
 
 /** Watches the releases that are on trial on this host. A host can fail a trial, but only the command can pass it. */
@@ -68,9 +70,18 @@ export class Trials {
     if (check !== 'poll') await trial.running.confirmHealth()
     if (this.#trials.get(name) !== trial) return this.#recordedVerdict(name, id)
     // The command may now pass the release, so this host must no longer fail it.
-    if (check === 'close') trial.running.onProblem = undefined
+    if (check === 'close') {
+      trial.isClosed = true
+      trial.running.onProblem = undefined
+    }
     if (this.#deployer.isLeaving) return this.#verdict('interrupted', 'the host is stopping')
     return trial.verdict ?? { outcome: 'on trial' }
+  }
+
+  /** The id of the rollout that only waits for its command's verdict, if any. */
+  closedRollout(name: string): string | undefined {
+    const trial = this.#trials.get(name)
+    return trial?.isClosed === true ? trial.rollout.id : undefined
   }
 
   /** Call it when a record has changed. It drops a trial that has a verdict, or whose release is gone. */

@@ -28,3 +28,7 @@ test('once the faults stop, exactly the right hosts run the newest good release'
 test('a rollback spreads although its command is killed and its only host is undeployed', () => {
   expect(simulate([427_003], 300)['ends running']).toBe(1)
 })
+
+test('a first deploy that is about to pass is not lost to a second one that fails', () => {
+  expect(simulate([249_752], 60)).toMatchObject({ 'refused order': 1, 'ends running': 1 })
+})

@@ -180,7 +180,13 @@ class Simulation {
       host.finishStart()
       const earlier = host.record.current?.rollout
       try {
-        host.record = acceptOrder(host.record, sentFor(rollout), earlyChange(placement, rollout), host.self)
+        host.record = acceptOrder(
+          host.record,
+          sentFor(rollout),
+          earlyChange(placement, rollout),
+          host.self,
+          host.closed,
+        )
       } catch (error) {
         if (!(error instanceof GreenroomError)) throw error
         this.#count('refused order')
