@@ -56,6 +56,7 @@ describe.skipIf(whyNoNetwork() !== undefined || !hasTools('caddy'))('Caddy', () 
       expect(texts).toEqual(['200 host 10', '200 host 3000000', '200 first', '101 host', '503 host'])
       expect(hosts.arrivals('/busy')).toHaveLength(1)
       await expectDropsToHarmNobody(hosts)
+      expect(await hosts.answers({ path: '/drop/last' })).toEqual([sick.length === 0 ? '502' : '503'])
     })
 
     test.each(['refuses', 'drops packets'])('moves all new requests off a host that %s', async (how) => {

@@ -15,6 +15,7 @@ import type { Datacentre, SystemdMachine } from './systemd-machines.ts'
 /** Caddy signs such a name with its own authority. */
 export const DOMAIN = 'shop.localhost'
 const CLIENTS = 6
+const SAME_MOMENT_MS = 250
 const WRITERS = fileURLToPath(new URL('../fixtures/https-writes.ts', import.meta.url))
 const BAD_VISITOR = fileURLToPath(new URL('../fixtures/bad-visitor.ts', import.meta.url))
 
@@ -110,9 +111,15 @@ export class Load {
   }
 
   #wasInFlightAtLoss({ startedAt, endedAt, error, stickyTo }: Write | (BadRequest & Partial<Write>)): boolean {
-    // A crash closes its connections, so it explains only a 502.
-    const losses = [...(error?.includes('502') === false ? [] : this.crashes()), ...this.#powerCuts]
+    const losses = [...this.#crashesThatCanCause(error, endedAt), ...this.#powerCuts]
     return losses.some(({ host, from, to }) => host === (stickyTo ?? host) && startedAt <= to && endedAt >= from)
+  }
+
+  /** A crash closes its connections. Caddy then answers 502, or an empty 503 if no host was healthy. */
+  #crashesThatCanCause(error: string | undefined, endedAt: number): Loss[] {
+    if (error === undefined || error.includes('502')) return this.crashes()
+    // A request that finds no host gets that 503 too, so it must end with the crash.
+    return error === 'Error: 503 ' ? this.crashes().filter(({ to }) => endedAt <= to + SAME_MOMENT_MS) : []
   }
 }
 
