@@ -2,7 +2,7 @@ import { between, pick, type Rng } from '../simulator/rng.ts'
 
 /** The size of a soak. It runs in rounds, and memory is sampled between them. */
 export interface SoakSize {
-  /** At least 6: the three reboots fall into the first half. */
+  /** At least 8: the first half has the three reboots, and a round in which the last host warms up. */
   readonly rounds: number
   /** Short-lived actors in all. */
   readonly actors: number
@@ -25,7 +25,7 @@ export const FULL: SoakSize = {
   maxDowntimeMs: 25_000,
 }
 export const SHORT: SoakSize = {
-  rounds: 6,
+  rounds: 8,
   actors: 90,
   quickJobs: 10,
   longestJobMs: 13_000,
