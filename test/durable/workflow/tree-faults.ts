@@ -50,6 +50,11 @@ async function deploy(site: TreeSite): Promise<void> {
 }
 
 async function freeze(site: TreeSite, victims: readonly Replica[], ms: number): Promise<void> {
+  await suspend(site, victims, ms)
+  site.mark('trusted', victims)
+}
+
+async function suspend(site: TreeSite, victims: readonly Replica[], ms: number): Promise<void> {
   const since = Date.now()
   for (const { program } of victims) program.type('freeze')
   for (const { name } of victims)
@@ -59,17 +64,28 @@ async function freeze(site: TreeSite, victims: readonly Replica[], ms: number): 
     )
   await delay(ms)
   for (const { program } of victims) program.kill('SIGCONT')
-  // By then their old steps are over.
   await site.trees.untilEnded(4)
-  site.mark('trusted', victims)
 }
 
 async function freezeUntilTakeover(site: TreeSite, victim: Replica): Promise<void> {
   const held = await site.holdSteps()
   site.mark('unhealthy', [victim])
   const finishing = delay(SHORT_SILENCE_MS).then(() => held.finish())
-  await Promise.all([freeze(site, [victim], LONG_SILENCE_MS), finishing])
+  await Promise.all([suspend(site, [victim], LONG_SILENCE_MS), finishing])
+  await eventually('its old steps are over', () => !hasStepFromBeforeFreeze(site, victim), PATIENCE_MS)
+  site.mark('trusted', [victim])
   await recover(site, [victim])
+}
+
+function hasStepFromBeforeFreeze(site: TreeSite, { name }: Replica): boolean {
+  const events = site.events().filter(({ replica }) => replica === name)
+  const frozenAt = events.findLastIndex(({ type }) => type === 'suspect')
+  const open = new Set<string>()
+  for (const [index, event] of events.entries()) {
+    if (event.type === 'begin' && index < frozenAt) open.add(event.id)
+    if (event.type === 'end') open.delete(event.id)
+  }
+  return open.size > 0
 }
 
 async function crashStore(site: TreeSite): Promise<void> {
