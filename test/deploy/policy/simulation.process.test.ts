@@ -32,3 +32,7 @@ test('a rollback spreads although its command is killed and its only host is und
 test('a first deploy that is about to pass is not lost to a second one that fails', () => {
   expect(simulate([249_752], 60)).toMatchObject({ 'refused order': 1, 'ends running': 1 })
 })
+
+test('surplus hosts retire once the last holder has started', () => {
+  expect(simulate([206_000], 300)['ends running']).toBe(2)
+})

@@ -238,7 +238,10 @@ class Simulation {
       const ring = [...this.#hosts, ...this.#hosts]
       for (const [index, host] of ring.entries()) host.learn(ring[index - 1]?.record.plan)
       for (const host of this.#hosts) host.copyReleases(this.#hosts)
-      if (!this.#hosts.map((host) => this.#step(host)).includes(true)) return
+      // A start that ends in this round may let another host retire in the next.
+      const wasStarting = this.#hosts.some(({ starting }) => starting !== undefined)
+      const stepped = this.#hosts.map((host) => this.#step(host))
+      if (!wasStarting && !stepped.includes(true)) return
     }
     assert.fail('the hosts do not come to rest')
   }
