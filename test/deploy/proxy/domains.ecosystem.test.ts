@@ -118,6 +118,7 @@ describe.skipIf(!hasTools('caddy'))('a domain', () => {
     await using _proxy = await startProxy()
     const domains = ['old', 'shop', ...'abcdefghijklmnopqr'.split('')].map((name) => `${name}.localhost`).join()
     await deploy(domains)
+    await untilState('old.localhost', false, 'SITE_REFUSED')
     expect(await deploy(domains)).toMatch(/https:\/\/old\.localhost .*SITE_REFUSED/)
     await untilState('shop.localhost', true, null)
     expect([(await visit('old.localhost')).statusCode, (await visit('shop.localhost')).statusCode]).toEqual([418, 200])
