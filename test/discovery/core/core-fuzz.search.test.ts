@@ -72,8 +72,18 @@ class Victim {
     }
     if ('facts' in message) {
       for (const fact of message.facts) if (fact.kind === 'record') this.#note(fact.known)
+      if (from === this.own.parent) this.#allowRevivals(message.facts)
     }
     this.give({ type: 'message', from, via: random.chance(0.7) ? 'stream' : 'gossip', message })
+  }
+
+  /** A child believes its parent that a root was wrongly declared dead. A root that has left stays gone. */
+  #allowRevivals(facts: readonly Fact[]): void {
+    for (const fact of facts) {
+      if (fact.kind !== 'record') continue
+      const { peerId, parent } = fact.known.record
+      if (parent === undefined && this.state.registry.tombstone(peerId)?.state === 'dead') this.over.delete(peerId)
+    }
   }
 
   #sign(record: ActorRecord): VerifiedRecord {
