@@ -29,6 +29,7 @@ export class MuxDecoder {
   /** Bytes still missing from the current data frame. */
   #left = 0
   #frame: FrameHeader | undefined
+  /** Set only within a frame. An idle connection would otherwise hold its last stream, and that call's values. */
   #take: BytesListener | undefined
   #lent = false
   #kept: Uint8Array | undefined
@@ -88,6 +89,7 @@ export class MuxDecoder {
     writeHeader(partial, { ...this.#frame, length: kept.byteLength + this.#left })
     partial.set(kept, HEADER_BYTES)
     this.#left = 0
+    this.#take = undefined
     this.#kept = undefined
     return partial
   }
@@ -97,10 +99,11 @@ export class MuxDecoder {
       this.#handler.onFrame(header, undefined)
       return
     }
-    this.#take = this.#handler.onDataHeader(header)
+    const take = this.#handler.onDataHeader(header)
+    if (header.length > 0) this.#take = take
     this.#frame = header
     this.#left = header.length
-    if (this.#take !== undefined) return
+    if (take !== undefined) return
     this.#kept = new Uint8Array(header.length)
     if (header.length === 0) this.#finish()
   }
@@ -109,7 +112,9 @@ export class MuxDecoder {
     const left = this.#left
     this.#left -= part.byteLength
     if (this.#kept === undefined) {
-      if (this.#take!(part) !== false) this.#lent = true
+      const take = this.#take!
+      if (this.#left === 0) this.#take = undefined
+      if (take(part) !== false) this.#lent = true
       return
     }
     this.#kept.set(part, this.#kept.byteLength - left)
