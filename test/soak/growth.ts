@@ -5,14 +5,6 @@ const MAX_HEAP_GROWTH = 2_000_000
 /** Room for connections that are closing at the moment of a sample. */
 const MAX_DESCRIPTOR_GROWTH = 4
 
-/** The later round's samples, each with the lower heap of the two. A leak shows in both; a job's value in only one. */
-export function lowerHeap(earlier: readonly Sample[], later: readonly Sample[]): Sample[] {
-  return later.map((sample) => ({
-    ...sample,
-    bytes: Math.min(sample.bytes, earlier.find(({ actor }) => actor === sample.actor)!.bytes),
-  }))
-}
-
 /** Compares each long-lived actor's samples from the middle and the end of a soak. */
 export function compareSamples(middle: readonly Sample[], end: readonly Sample[]): { text: string; flat: boolean }[] {
   return end.map(({ actor, bytes, descriptors }) => {

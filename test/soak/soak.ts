@@ -6,7 +6,7 @@ import { makeNetwork, type Network } from '../hosts/support/network.ts'
 import { type Rng, seeded } from '../simulator/rng.ts'
 import { newProject } from '../support/installed.ts'
 import type { Outcome, Sample } from './fixtures/workload.ts'
-import { compareSamples, lowerHeap, megabytes } from './growth.ts'
+import { compareSamples, megabytes } from './growth.ts'
 import { planReboot, planRound, type SoakSize, workersOf } from './plan.ts'
 import { SoakHost } from './soak-host.ts'
 
@@ -68,8 +68,7 @@ class Soak {
       await this.#round(round, seeds)
       samples.push(await this.#sample(round))
     }
-    const after = (round: number): Sample[] => lowerHeap(samples[round - 1]!, samples[round]!)
-    for (const { text, flat } of compareSamples(after(Math.floor(rounds / 2)), after(rounds - 1))) {
+    for (const { text, flat } of compareSamples(samples[Math.floor(rounds / 2)]!, samples.at(-1)!)) {
       if (flat) this.#print(text)
       else this.#fail(`growth in the second half: ${text}`)
     }

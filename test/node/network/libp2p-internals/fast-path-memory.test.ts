@@ -17,7 +17,9 @@ test.each([
   let received = 0
   const decoder = new MuxDecoder({
     onDataHeader: () => {
-      const listener = (bytes: Uint8Array): number => (received += bytes.byteLength)
+      const listener = (bytes: Uint8Array): void => {
+        received += bytes.byteLength
+      }
       listeners.push(new WeakRef(listener))
       return listener
     },
