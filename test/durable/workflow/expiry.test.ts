@@ -9,7 +9,8 @@ import { storeOf } from '../timers/support.ts'
 import { DAY, declare, range, serve, until } from './support.ts'
 
 const kept = declare('kept', (flow, value: number) => flow.step('step', () => value), { keepMs: DAY })
-const isOfRun = ({ path }: { path: string }) => path.startsWith('kept/')
+/** The queue's own rows have the same prefix, and it polls them on the real clock. */
+const isOfRun = ({ path }: { path: string }) => /^kept\/\d+$/.test(path)
 const isDeletion = (write: StoreWrite) => isOfRun(write) && write.rev === 0
 
 async function complete(key: number, value = key): Promise<number> {
