@@ -78,6 +78,16 @@ async function setUpPatroni(machines: readonly [SystemdMachine, ...SystemdMachin
   return manual(`GREENROOM_STORE='${url}'`, names)
 }
 
+/** Waits until the proxy has taken a lost host out of Caddy's running configuration. */
+async function untilDropped(proxy: SystemdMachine, lost: SystemdMachine): Promise<void> {
+  const read = `node -e "http.get('http://localhost:2019/config/', (response) => response.pipe(process.stdout))"`
+  const isDropped = async (): Promise<boolean> => {
+    const config = await proxy.run(read)
+    return config.includes(DOMAIN) && !config.includes(`"${lost.host.address}:3000"`)
+  }
+  await pollSlowly(`the proxy has dropped ${lost.name}`, isDropped, 180_000)
+}
+
 test.skipIf(whyNoSystemd() !== undefined)(
   'hosts are installed, upgraded, rebooted, added and switched off under bad requests, which arrive once, and only requests in flight at a crash fail',
   { timeout: deadline(IMAGE_MS + 1_800_000) },
@@ -168,6 +178,8 @@ test.skipIf(whyNoSystemd() !== undefined)(
         .toEqual([])
 
       expect.soft(await load.failuresOf(async () => await load.switchOff(delta))).toEqual([])
+      // The drop reloads Caddy. During the database's failover, that would fail the requests that wait for a host.
+      expect.soft(await load.failuresOf(async () => await untilDropped(alpha, delta))).toEqual([])
       expect(await untilReplicated(alpha)).toBe(leading.name)
       expect.soft(await load.failuresOf(async () => await load.switchOff(leading))).toEqual([])
     } finally {

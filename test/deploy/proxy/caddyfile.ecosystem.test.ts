@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { caddyfileOf } from '../../../deploy/proxy/caddyfile.ts'
 import type { Site } from '../../../deploy/proxy/sites.ts'
 import { whyNoNetwork } from '../../hosts/support/network.ts'
+import { execute } from '../../support/installed.ts'
 import { pollSlowly } from '../../support/poll-slowly.ts'
 import { hasTools, startTool, type Tool } from '../../support/tool.ts'
 import type { Visit } from './fixtures/visitor.ts'
@@ -27,7 +28,7 @@ describe.skipIf(whyNoNetwork() !== undefined || !hasTools('caddy'))('Caddy', () 
     const upstreams = BOTH.map((name) => ({ host: { name, id: name }, address: hosts[name].address, port: 3000 }))
     const sites = caddyfileOf([{ domain: 'shop.localhost', deployment: 'shop', health, upstreams, directives }])
     const file = join(directory, 'Caddyfile')
-    writeFileSync(file, `{\ndebug\nadmin off\nskip_install_trust\n}\n${sites}`)
+    writeFileSync(file, `{\ndebug\nskip_install_trust\n}\n${sites}`)
     for (const name of sick) writeFileSync(join(directory, `${name}.sick`), '')
     const env = ['env', `XDG_DATA_HOME=${directory}`, `XDG_CONFIG_HOME=${directory}`]
     const caddy = hosts.use(startTool(...hosts.proxy.command, ...env, 'caddy', 'run', '--config', file))
@@ -35,6 +36,11 @@ describe.skipIf(whyNoNetwork() !== undefined || !hasTools('caddy'))('Caddy', () 
     for (const name of sick) await caddy.waitFor(new RegExp(`out of tolerances.*${hosts[name].address}`))
     await pollSlowly('Caddy answers', async () => /^\d/.test((await hosts.answers({}))[0]!), 30_000)
     return caddy
+  }
+
+  async function reloadCaddy(): Promise<void> {
+    const [command, ...args] = [...hosts.proxy.command, 'caddy', 'reload', '--force', '--config', 'Caddyfile']
+    await execute(command, args, hosts.machines.directory)
   }
 
   async function headersOfVisitorAt(name: HostName): Promise<{ cookie: string }> {
@@ -76,6 +82,18 @@ describe.skipIf(whyNoNetwork() !== undefined || !hasTools('caddy'))('Caddy', () 
       await caddy.waitFor(/\/held.*connection refused/)
       await hosts.serve('beta')
       expect(await answers).toEqual(['200 beta 10'])
+    })
+
+    test('fails a held request at a reload, and never sends it', async () => {
+      const caddy = await startCaddy(health, sick)
+      for (const name of BOTH) hosts.machines.network.killProcesses(hosts[name])
+      const answers = hosts.answers({ path: '/held', bytes: 10 })
+      await caddy.waitFor(/\/held.*connection refused/)
+      await reloadCaddy()
+      expect(await answers).toEqual([expect.stringMatching(/^50[23]$/)])
+      await hosts.serve('beta')
+      expect(await hosts.answers({})).toEqual(['200 beta 0'])
+      expect(hosts.arrivals('/held')).toEqual([])
     })
   })
 
