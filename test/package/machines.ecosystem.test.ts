@@ -91,7 +91,7 @@ async function untilDropped(proxy: SystemdMachine, lost: SystemdMachine): Promis
 test.skipIf(whyNoSystemd() !== undefined)(
   'hosts are installed, upgraded, rebooted, added and switched off under bad requests, which arrive once, and only requests in flight at a crash fail',
   { timeout: deadline(IMAGE_MS + 1_800_000) },
-  async ({ annotate }) => {
+  async () => {
     await using centre = await Datacentre.open('alpha', 'beta', 'gamma', 'delta')
     const [alpha, beta, gamma, delta] = centre.machines as [
       SystemdMachine,
@@ -188,7 +188,8 @@ test.skipIf(whyNoSystemd() !== undefined)(
 
     const failures = load.writes.filter(({ error }) => error !== undefined)
     const bad = `${load.badRequests.length} bad requests, ${load.arrivals.length} arrivals, ${load.crashes().length} crashes`
-    await annotate(`${load.writes.length} writes, of which ${failures.length} have failed; ${bad}`)
+    // `annotate` throws after a soft failure, which would skip the checks below.
+    console.log(`${load.writes.length} writes, of which ${failures.length} have failed; ${bad}`)
     expect.soft(load.unexplainedFailures()).toEqual([])
     expect.soft(load.miscounted()).toEqual([])
     expect.soft(load.crashes().length).toBeGreaterThanOrEqual(3)

@@ -36,10 +36,12 @@ export class Load {
   readonly badRequests: BadRequest[] = []
   readonly arrivals: Arrival[] = []
   readonly #powerCuts: Loss[] = []
+  readonly #machines: readonly SystemdMachine[]
   readonly #writers: Client
   readonly #badVisitor: Client
 
-  constructor({ laptop, folder }: Datacentre, proxy: SystemdMachine, certificate: string) {
+  constructor({ laptop, folder, machines }: Datacentre, proxy: SystemdMachine, certificate: string) {
+    this.#machines = machines
     const file = join(folder, 'root.crt')
     writeFileSync(file, certificate)
     const site = [proxy.host.address, DOMAIN, file]
@@ -79,8 +81,11 @@ export class Load {
 
   /** Runs a step, and returns the failed writes that were not in flight at a crash or a power cut. */
   async failuresOf(step: () => Promise<unknown>): Promise<Write[]> {
+    const since = Date.now()
     await step()
     await this.untilAllServed()
+    const first = this.unexplainedFailures().find(({ endedAt }) => endedAt >= since)
+    if (first !== undefined) await this.#printEvidence(first)
     return this.unexplainedFailures()
   }
 
@@ -110,9 +115,24 @@ export class Load {
     }
   }
 
+  /** Prints the losses, and what each machine has logged around a failure. The journals end with the test. */
+  async #printEvidence(write: Write): Promise<void> {
+    console.log(JSON.stringify({ write, crashes: this.crashes(), powerCuts: this.#powerCuts }))
+    const second = Math.round(write.endedAt / 1_000)
+    const line = `journalctl --output short-unix --since @${second - 3} --until @${second + 3}`
+    for (const machine of this.#machines) {
+      // A machine that is off has no journal to read.
+      const journal = await machine.run(line).catch(String)
+      console.log(`${machine.name}:\n${journal}`)
+    }
+  }
+
   #wasInFlightAtLoss({ startedAt, endedAt, error, stickyTo }: Write | (BadRequest & Partial<Write>)): boolean {
     const losses = [...this.#crashesThatCanCause(error, endedAt), ...this.#powerCuts]
-    return losses.some(({ host, from, to }) => host === (stickyTo ?? host) && startedAt <= to && endedAt >= from)
+    // Caddy moves a visitor off a host that is switched off, to any other.
+    const hasMoved = this.#powerCuts.some(({ host, to }) => host === stickyTo && to < startedAt)
+    const servedBy = hasMoved ? undefined : stickyTo
+    return losses.some(({ host, from, to }) => host === (servedBy ?? host) && startedAt <= to && endedAt >= from)
   }
 
   /** A crash closes its connections. Caddy then answers 502, or an empty 503 if no host was healthy. */
