@@ -39,10 +39,10 @@ async function pictureOfRun(): Promise<Buffer> {
   return await tree.screenshot()
 }
 
-/** Copies the README's program, so that it joins a named mesh and stays there after its result. */
+/** Copies the ride of the workflows guide, so that it joins a named mesh and stays there after its result. */
 function writeLastingRide(): string {
   const file = join(state.path, 'ride.mts')
-  const source = readFileSync(join(root, 'examples/readme/ride.ts'), 'utf8')
+  const source = readFileSync(join(root, 'examples/guides/ride.ts'), 'utf8')
     .replace("'greenroom'", JSON.stringify(join(root, 'index.ts')))
     .replace('run(main, {', "run(() => main().then(() => new Promise(() => {})), { mesh: 'taxis',")
   writeFileSync(file, source)

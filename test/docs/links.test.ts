@@ -67,6 +67,6 @@ test('every example is quoted or linked', () => {
   const quoted = pages.flatMap((page) => quotedExamples(readProjectFile(page))).map(({ file }) => urlOf(file))
   const linked = pages.map(urlOf).flatMap(links)
   const shown = new Set([...quoted, ...linked].map(({ href }) => href))
-  const examples = filesMatching('examples/{*,readme/*,testing/*,tutorial/*}.{ts,cjs}')
+  const examples = filesMatching('examples/{*,guides/*,readme/*,testing/*,tutorial/*}.{ts,cjs}')
   expect(examples.filter((file) => !shown.has(urlOf(file).href))).toEqual([])
 })

@@ -16,3 +16,12 @@ test("each of the README's figures stands with its peer in one section of the pe
   expect(rows).not.toEqual([])
   expect(rows.filter((row) => !isMeasured(row))).toEqual([])
 })
+
+test('the libp2p page lists exactly the libp2p packages that greenroom depends on', () => {
+  const { dependencies } = JSON.parse(readProjectFile('package.json')) as { dependencies: Record<string, string> }
+  const used = Object.keys(dependencies).filter((name) => /libp2p|multiformats/.test(name))
+  const [, section = ''] = /^## The packages\n([^]*?)^## /m.exec(readProjectFile('docs/start/libp2p.md'))!
+  const firstCells = section.match(/^\| `[^|]+/gm) ?? []
+  const listed = firstCells.flatMap((cell) => [...cell.matchAll(/`(.+?)`/g)].map(([, name]) => name))
+  expect(new Set(listed)).toEqual(new Set(used))
+})

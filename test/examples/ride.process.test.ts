@@ -8,21 +8,21 @@ import { type Program, startProgram } from '../support/program.ts'
 import { QUIET } from '../support/quiet.ts'
 import { LIMIT, root } from './support/play.ts'
 
-const SHOWN = commandsOf(readPage('README.md'))[0]!.shown.trim().split('\n')
+const SHOWN = commandsOf(readPage('docs/guides/workflows.md'))[0]!.shown.trim().split('\n')
 
 expectNothingLeft()
 
 function newFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), 'greenroom-readme-'))
+  const folder = mkdtempSync(join(tmpdir(), 'greenroom-ride-'))
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
   return folder
 }
 
 async function startRide(cwd: string): Promise<Program> {
-  return await startProgram(join(root, 'examples/readme/ride.ts'), { cwd, env: { FORCE_COLOR: undefined } })
+  return await startProgram(join(root, 'examples/guides/ride.ts'), { cwd, env: { FORCE_COLOR: undefined } })
 }
 
-test("the README's program prints what the README shows", async () => {
+test('the ride prints what the workflows guide shows', async () => {
   await using program = await startRide(newFolder())
   expect(await program.waitForExit(LIMIT)).toEqual({ code: 0, signal: null })
   expect(program.stderr).toEqual(QUIET)
@@ -31,7 +31,7 @@ test("the README's program prints what the README shows", async () => {
   expect(program.stdout.slice(2)).toEqual(SHOWN.slice(2))
 })
 
-test("the README's program still withdraws its offer after a kill", async () => {
+test('the ride still withdraws its offer after a kill', async () => {
   const folder = newFolder()
   await using killed = await startRide(folder)
   await killed.waitForLine(SHOWN[1]!)
