@@ -1,4 +1,6 @@
+import { noteBlockEnd } from '../node/scopes/block-ends.ts'
 import { CancelScope, currentScope } from '../node/scopes/cancel-scope.ts'
+import { WorkList } from '../node/scopes/open-work.ts'
 import { Cancelled, describeDeath } from '../node/errors/errors.ts'
 import { readOptions } from '../node/input/read-options.ts'
 import { checkBody, MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
@@ -17,6 +19,7 @@ import type { ActorSpec } from './process/actor-spec.ts'
 import { type ActorRuntime, currentRuntime, type LiveNursery } from './runtime/actor-runtime.ts'
 import { childSettings } from './runtime/feature.ts'
 import { TaskGroup, waitForResult } from './task-group.ts'
+import { type EndingNursery, endOpenWork, InnerNursery } from './end-open-work.ts'
 import { MainTasks } from './main-tasks.ts'
 import {
   ACTOR_OPTIONS,
@@ -122,8 +125,12 @@ export interface Nursery {
  * - Within one function, JavaScript lets an error in a `finally` block replace the earlier error, so the nursery sees
  *   only the later one. `await using` keeps both in a `SuppressedError`, and the nursery's message shows both.
  * - A task that fails makes its nursery fail, even if nobody reads its `result()`.
- * - If you do not await `openNursery`, that nursery ends with the actor. An error that it throws is an unhandled
- *   rejection.
+ * - When its body and children have ended, it waits for the calls that are still open, such as the loser of a race.
+ *   If one of those fails, that is logged. It closes the remote streams and contexts that are left.
+ * - Some work moves to the enclosing block instead: what the body returns, also in a plain array or object;
+ *   subscriptions and watchers; and, with a warning, a stream or context that somebody is still reading.
+ * - If you do not await `openNursery`, that nursery is cancelled with the nearest open block. An enclosing nursery that
+ *   ends first warns of it. An error that it throws is an unhandled rejection.
  *
  * @throws the error itself after one failure, or an `AggregateError` after several, in order of occurrence. Errors
  *   thrown during cancellation, such as in `finally`, are included, and the message shows them as a tree.
@@ -146,7 +153,13 @@ export async function openNursery<T>(
   const { depth, graceMs } = runtime.options
   const settings = nurserySettings(options, depth, graceMs)
   const block = new NurseryBlock(runtime, new CancelScope(currentScope()), settings)
-  return await runtime.track(block, async () => await block.run(body))
+  const ended = runtime.track(block, async () => await block.run(body))
+  const listed = block.work.outer?.add(new InnerNursery(block, ended))
+  try {
+    return await ended
+  } finally {
+    listed?.unlink()
+  }
 }
 
 /** Makes trees show a nursery as a part of a pool. */
@@ -154,27 +167,33 @@ export function markAsPool(nursery: Nursery, name: string): void {
   ;(nursery as NurseryBlock).recorder.pool = name
 }
 
-class NurseryBlock implements Nursery, LiveNursery {
+class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
   readonly #runtime: ActorRuntime
   readonly scope: CancelScope
+  readonly work: WorkList
   readonly #settings: NurserySettings
   readonly recorder: NurseryRecorder
   readonly #group: TaskGroup
   readonly #supervisor: Supervisor | undefined
   readonly #unread = new Set<RemoteStream<unknown>>()
   readonly #mainTasks: MainTasks
+  /** The scope's listeners, which must not move to the enclosing block. */
+  readonly #unlinks: (() => void)[] = []
   #ownCancel: Cancelled | undefined
+  #bodyName = ''
   runningBody: string | undefined
 
   constructor(runtime: ActorRuntime, scope: CancelScope, settings: NurserySettings) {
     this.#runtime = runtime
     this.scope = scope
+    this.work = new WorkList(scope.work)
+    scope.work = this.work
     this.#settings = settings
     this.recorder = new NurseryRecorder(runtime.actor.name, (fact) => runtime.events.emit(fact))
     this.#group = new TaskGroup(runtime.actor.name, scope, (id) => runtime.children.find(id)?.endedFor)
     this.#mainTasks = new MainTasks(runtime, this.#group, scope)
     // The nursery waits for its actors to shut down anyway, so let its calls wait as long for clean-up errors.
-    scope.onCancel(() => {
+    this.#onCancel(() => {
       scope.ackMs = Math.min(MAX_TIMEOUT_MS, settings.graceMs * 1.25 + LATE_OUTCOME_MS)
     })
     this.#supervisor = this.#supervise()
@@ -182,6 +201,10 @@ class NurseryBlock implements Nursery, LiveNursery {
 
   get [UNSENDABLE](): string {
     return 'a Nursery (start actors where it is, and send their names)'
+  }
+
+  get name(): string {
+    return `${this.#bodyName === '' ? 'a nursery' : `the nursery '${this.#bodyName}'`} of ${this.#runtime.actor.name}`
   }
 
   get graceMs(): number {
@@ -206,11 +229,15 @@ class NurseryBlock implements Nursery, LiveNursery {
   }
 
   async run<T>(body: (nursery: Nursery) => T | Promise<T>): Promise<T> {
+    let thrown: unknown
     try {
       return await this.#run(body)
     } catch (error) {
+      thrown = error
       attachReport(error, this.report)
       throw error
+    } finally {
+      noteBlockEnd(this.scope, thrown)
     }
   }
 
@@ -221,6 +248,7 @@ class NurseryBlock implements Nursery, LiveNursery {
     const actor = this.#runtime.scope
     const unlink = this.scope.belongsTo(actor) ? undefined : actor.onCancel((reason) => this.scope.cancel(reason))
     const unwatch = warnIfCancelIgnored(this.scope, 'a nursery', () => this.#unboundedWork(), this.graceMs)
+    this.#bodyName = body.name
     this.runningBody = body.name
     try {
       value = await this.scope.run(async () => await body(this))
@@ -231,9 +259,12 @@ class NurseryBlock implements Nursery, LiveNursery {
     // Drain unread streams, or their producers would wait for ever.
     for (const stream of this.#unread) this.#group.track(drain(stream))
     await this.#group.join()
+    this.work.close()
+    if (!this.work.isEmpty) await endOpenWork(this, value)
     unwatch()
     unlink?.()
-    this.scope.close()
+    for (const unlinkOwn of this.#unlinks) unlinkOwn()
+    this.scope.end()
     this.recorder.close()
     this.#group.throwFailures()
     if (this.scope.reason !== this.#ownCancel) await this.scope.finalCheckpoint()
@@ -388,8 +419,12 @@ class NurseryBlock implements Nursery, LiveNursery {
       settings,
       onFailure: (error) => this.#group.fail(error),
     })
-    this.scope.onCancel((reason) => this.#group.track(supervisor.close(reason)))
+    this.#onCancel((reason) => this.#group.track(supervisor.close(reason)))
     return supervisor
+  }
+
+  #onCancel(callback: (reason: Cancelled) => void): void {
+    this.#unlinks.push(this.scope.onCancel(callback))
   }
 
   #recordEnd(recorder: ChildRecorder, error: unknown): void {

@@ -8,6 +8,7 @@ import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../rpc/caller/call-options.ts'
 import { CallScope } from '../rpc/caller/call-scope.ts'
 import type { Directory } from './directory.ts'
+import { listing } from '../rpc/streams/watcher.ts'
 import { EntityAttempts } from './entity-attempts.ts'
 import { explainQueryError } from './old-releases.ts'
 import type { Session } from './session.ts'
@@ -36,7 +37,11 @@ export class PageEntities<State> implements WebEntities<State> {
     this.#options = options
   }
 
-  async *list(query: EntityQuery = {}): AsyncGenerator<FoundEntity<State>, void> {
+  list(query: EntityQuery = {}): AsyncGenerator<FoundEntity<State>, void> {
+    return listing('listing entities', this.#list(query))
+  }
+
+  async *#list(query: EntityQuery): AsyncGenerator<FoundEntity<State>, void> {
     checkFilter('list', query)
     let { cursor } = query
     let left = option.number('a whole number from 0', (value) => value >= 0)(query.limit ?? Infinity, 'limit')

@@ -18,6 +18,7 @@ import { retrying } from '../rpc/caller/retry.ts'
 import { atCallSite } from '../rpc/codec/call-site.ts'
 import { copyArguments } from '../rpc/caller/request.ts'
 import { UNSENDABLE } from '../rpc/codec/unsupported-values.ts'
+import { isBuiltin } from '../rpc/functions/define-builtin.ts'
 import { type AnyFunction, checkFunctionId } from '../rpc/functions/exposed.ts'
 import { GATEWAY_FUNCTIONS, routed } from '../rpc/guest/guest-protocol.ts'
 import { leaveArguments } from '../rpc/streams/argument-pumps.ts'
@@ -78,7 +79,7 @@ export class PagePortal implements WebPortal {
     const opened = this.#start(functionId, args, scope, (connection, id, sent) =>
       openCall(connection, gateway, id, sent, 'stream', scope),
     )
-    return new RemoteStream(opened, gateway, scope, end)
+    return new RemoteStream(opened, functionId, gateway, scope, end)
   }
 
   async openContext<Send, Receive, Started, Args extends unknown[], R>(
@@ -120,6 +121,7 @@ export class PagePortal implements WebPortal {
       this.#options,
       `calling ${functionId} in ${this.name}`,
     )
+    scope.isUsers = !isBuiltin(functionId)
     return { scope, end: this.#calls.track(scope) }
   }
 

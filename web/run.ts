@@ -8,6 +8,7 @@ import { readOptions, showGiven } from '../node/input/read-options.ts'
 import { CancelScope, untilCancelled } from '../node/scopes/cancel-scope.ts'
 import { type Layered, layerOptions, NO_OPTIONS } from '../rpc/caller/call-options.ts'
 import { CallScope } from '../rpc/caller/call-scope.ts'
+import { watcher } from '../rpc/streams/watcher.ts'
 import { EntityAttempts } from './entity-attempts.ts'
 import { PageEntity } from './entity.ts'
 import type { MeshParts } from './mesh-parts.ts'
@@ -55,15 +56,19 @@ export class PageRun<Args extends unknown[], Result> implements WebRun<Args, Res
     return await this.#row.read()
   }
 
-  async *watch(): AsyncGenerator<RunState<Result>, void> {
-    yield* untilEnded(this.#watch(this.#row))
+  watch(): AsyncGenerator<RunState<Result>, void> {
+    return watcher('watching a run', untilEnded(this.#watch(this.#row)))
   }
 
   store(): WebStore<RunState<Result>> {
     return this.#row.store()
   }
 
-  async *follow(): AsyncGenerator<Emitted, void> {
+  follow(): AsyncGenerator<Emitted, void> {
+    return watcher('following a run', this.#follow())
+  }
+
+  async *#follow(): AsyncGenerator<Emitted, void> {
     const functionId = `${this.workflow}#${FOLLOW}`
     const scope = new CallScope(this.#parts.session.scope, new CancelScope(), this.#options, `following ${functionId}`)
     const changed = new Condition()

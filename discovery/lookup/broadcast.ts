@@ -25,6 +25,7 @@ import { checkGroup } from '../records/metadata.ts'
 import { FIND_OPTIONS, inGroup, type Selection, select, selectionOf, type Where } from './selection.ts'
 import type { Registry } from '../core/registry/registry.ts'
 import type { ActorRecord } from '../records/record.ts'
+import { trackCall } from '../../node/scopes/open-work.ts'
 
 /**
  * The recipients of a broadcast. Give at least one of `name`, `group` and `where`; an actor must match all given.
@@ -113,9 +114,9 @@ export async function broadcast<F extends AnyFunction>(
   const call = { functionId, args, timeoutMs }
   const callAll = async (): Promise<unknown> =>
     await Promise.all(parts.map(async (part) => await perform(discovery, part, call, outcomes)))
-  await (tracing === undefined
-    ? callAll()
-    : traced(broadcastSpan(tracing, functionId, discovery, records.length), callAll))
+  const calls =
+    tracing === undefined ? callAll() : traced(broadcastSpan(tracing, functionId, discovery, records.length), callAll)
+  await trackCall(currentScope().work, `broadcasting ${functionId}`, calls)
   // The caller's own cancellation is thrown, not reported as outcomes.
   currentScope().throwIfCancelled()
   return records.map(

@@ -1,7 +1,7 @@
 import { AsyncQueue } from '../../node/async/async-queue.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
-import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { LimitExceeded } from '../../node/errors/errors.ts'
+import { watcher } from '../../rpc/streams/watcher.ts'
 
 /** Changes queued for a watcher. @limit Discovery */
 export const MAX_WAITING_CHANGES = 10_000
@@ -14,8 +14,8 @@ export interface Subscribed<T> {
 }
 
 /**
- * Turns a push source into an async iterator. A cancel point. It ends when the consumer stops, the source fails, or the
- * consumer's or the source's scope is cancelled.
+ * Turns a push source into an async iterator. A cancel point. It ends when the consumer stops, the source fails, or its
+ * own or the source's scope is cancelled.
  *
  * @param life the scope of the source
  * @param subscribe called at the first `next()`
@@ -25,37 +25,23 @@ export function changesOf<T>(
   life: CancelScope,
   subscribe: (push: (change: T) => void, fail: (error: unknown) => void) => Subscribed<T>,
 ): AsyncGenerator<T, never> {
-  const queue = new AsyncQueue<T>({ maxItems: MAX_WAITING_CHANGES }, lagged)
-  let left = false
-  async function* iterate(): AsyncGenerator<T, void> {
+  async function* iterate(): AsyncGenerator<T, never> {
+    const queue = new AsyncQueue<T>({ maxItems: MAX_WAITING_CHANGES }, lagged)
     const { present = [], unsubscribe } = subscribe(
       (change) => queue.push(change),
       (error) => queue.fail(error),
     )
     try {
       yield* present
-      while (!left) {
-        const scope = currentScope()
-        if (scope.cancelled) await scope.checkpoint()
-        await queue.wait([life, scope])
-        if (!left) yield* queue.take().items
+      for (;;) {
+        await queue.wait([life, currentScope()])
+        yield* queue.take().items
       }
-    } catch (error) {
-      noteInterrupted(error, 'watching the mesh')
-      throw error
     } finally {
       unsubscribe()
     }
   }
-  const changes = iterate()
-  const leave = changes.return.bind(changes)
-  // `return()` queues behind a pending `next()`, so wake a generator that is waiting.
-  changes.return = async (value) => {
-    left = true
-    queue.end()
-    return await leave(value)
-  }
-  return changes as AsyncGenerator<T, never>
+  return watcher('watching the mesh', iterate())
 }
 
 function lagged(): LimitExceeded {

@@ -12,6 +12,7 @@ import { type Kind, kinds } from '../kind/kind.ts'
 import { LIST, PRESENCE, type QueryRequest, READ, WATCH } from '../kind/protocol.ts'
 import type { EntityFilter, EntityQuery, Erased } from '../kind/query-types.ts'
 import { replicaHere } from '../replica/replica-state.ts'
+import { listing } from '../../rpc/streams/watcher.ts'
 import { Handle, loadClient } from './handle.ts'
 
 export interface ExposedKind {
@@ -42,7 +43,7 @@ export function exposeKind(kind: Kind, more: Readonly<Record<string, AnyFunction
     module,
     list(query = {}) {
       checkFilter('list', query)
-      return list(kind, readOptions('list', query, LIST_OPTIONS))
+      return listing(`listing the entities '${kind.name}'`, list(kind, readOptions('list', query, LIST_OPTIONS)))
     },
     count: async (filter = {}) => await count(kind, filter),
     erase: async (selection) => await erase(kind, selection),

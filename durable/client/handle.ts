@@ -10,6 +10,9 @@ import type { Entity, EntityCallOptions, EntityFunction } from '../kind/entity-t
 import { type Kind, KIND } from '../kind/kind.ts'
 import { IDEMPOTENT_MS, PRESENCE, WATCH } from '../kind/protocol.ts'
 import { pathOf } from '../store/format.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { trackCall } from '../../node/scopes/open-work.ts'
+import { watcher } from '../../rpc/streams/watcher.ts'
 import type { EntityClient } from './client.ts'
 import { entityClients } from './feature.ts'
 
@@ -53,7 +56,11 @@ export class Handle<State> implements Entity<State> {
     return (await this.call(this.#kind.nameOf(fn), args)) as Awaited<Result>
   }
 
-  async call(name: string, args: readonly unknown[]): Promise<unknown> {
+  call(name: string, args: readonly unknown[]): Promise<unknown> {
+    return trackCall(currentScope().work, `calling ${this.kind}#${name}`, this.#call(name, args))
+  }
+
+  async #call(name: string, args: readonly unknown[]): Promise<unknown> {
     // A repeat must send the values that the call was given.
     const values = args.every(isPlain) ? args : copyArguments(args)
     const client = entityClients.of(currentRuntime()) ?? (await loadClient())
@@ -65,11 +72,11 @@ export class Handle<State> implements Entity<State> {
   }
 
   watch(): AsyncGenerator<State, void> {
-    return this.follow(WATCH, false) as AsyncGenerator<State, void>
+    return watcher(`watching an entity '${this.kind}'`, this.follow(WATCH, false)) as AsyncGenerator<State, void>
   }
 
   presence(): AsyncGenerator<string[], void> {
-    return this.follow(PRESENCE, false) as AsyncGenerator<string[], void>
+    return watcher(`watching an entity '${this.kind}'`, this.follow(PRESENCE, false)) as AsyncGenerator<string[], void>
   }
 
   async *follow(name: typeof WATCH | typeof PRESENCE, isForwarded: boolean): AsyncGenerator<unknown, void> {

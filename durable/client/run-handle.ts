@@ -13,6 +13,7 @@ import { HAS_TRANSACTION, type SqlRequest, START_MODE, type StartMode } from '..
 import { type Emitted, type RunState, untilEnded } from '../kind/run-state.ts'
 import { modeOf, readStartOptions } from '../kind/start-options.ts'
 import type { RunStartOptions, WorkflowRun } from '../kind/workflow-types.ts'
+import { watcher } from '../../rpc/streams/watcher.ts'
 import type { RequestWriter } from './request-writer.ts'
 import { awaitResult } from './await-result.ts'
 import { Handle, loadClient } from './handle.ts'
@@ -96,11 +97,19 @@ export class RunHandle implements WorkflowRun {
     return await this.#row.read()
   }
 
-  async *watch(): AsyncGenerator<RunState, void> {
+  watch(): AsyncGenerator<RunState, void> {
+    return watcher(`watching a run of '${this.workflow}'`, this.#watch())
+  }
+
+  follow(): AsyncGenerator<Emitted, void> {
+    return watcher(`following a run of '${this.workflow}'`, this.#follow())
+  }
+
+  async *#watch(): AsyncGenerator<RunState, void> {
     yield* untilEnded(throughOutages(currentScope(), () => this.#row.watch()))
   }
 
-  async *follow(): AsyncGenerator<Emitted, void> {
+  async *#follow(): AsyncGenerator<Emitted, void> {
     for await (const emitted of follow(this)) if (emitted !== null) yield emitted
   }
 

@@ -112,7 +112,7 @@ export class FunctionRun {
     const turn = this.#turn
     turn.hasEnded = true
     if (turn.waits.length > 0) turn.cancel(`${this.call.name} has ended`)
-    turn.close()
+    turn.end()
     this.#activation.turn = undefined
     if (turn.skipped.length > 0 && this.call.timer !== undefined) warnOfSkipped(this.call, turn.skipped)
   }

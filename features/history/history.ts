@@ -5,6 +5,7 @@ import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { MAX_NAMED_ACTORS } from '../../nursery/events/observed.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { listing } from '../../rpc/streams/watcher.ts'
 import type {
   Explanation,
   HistoryGap,
@@ -70,7 +71,11 @@ export async function recordHistory(name: string, data?: object): Promise<boolea
  *   console.log('missing' in item ? item.why : `${item.subject?.name}: ${item.what}`)
  * ```
  */
-export async function* readHistory(options: HistoryOptions = {}): AsyncGenerator<HistoryEntry | HistoryGap, void> {
+export function readHistory(options: HistoryOptions = {}): AsyncGenerator<HistoryEntry | HistoryGap, void> {
+  return listing('reading the history', readItems(options))
+}
+
+async function* readItems(options: HistoryOptions): AsyncGenerator<HistoryEntry | HistoryGap, void> {
   const checked = readOptions('readHistory', options, HISTORY_OPTIONS)
   const { readPages } = await import('./query/read-pages.ts')
   for await (const { gaps, entries } of readPages(checked)) {

@@ -17,6 +17,7 @@ import {
   timeOf,
 } from '../../nursery/events/observed.ts'
 import { OBSERVER_ACK_MS, reasonOf } from '../../nursery/inspect/ask-all.ts'
+import { watcher } from '../../rpc/streams/watcher.ts'
 import { DISCOVERY_REQUEST, GateFollower } from './gate-follower.ts'
 import type { Gap } from './mesh-observer.ts'
 import type { ObserverConnection } from './observer-connection.ts'
@@ -51,15 +52,10 @@ export function followMesh<T>(
   request: FollowRequest,
   read: (followed: Followed) => T | undefined,
 ): AsyncGenerator<T, void> {
-  const follower = new MeshFollower(connection, request)
-  const items = follower.items(read)
-  const leave = items.return.bind(items)
-  // `return()` queues behind a pending `next()`, so wake the generator first.
-  items.return = async (value) => {
-    follower.leave()
-    return await leave(value)
+  async function* follow(): AsyncGenerator<T, void> {
+    yield* new MeshFollower(connection, request).items(read)
   }
-  return items
+  return watcher('following the mesh', follow())
 }
 
 class MeshFollower {
@@ -82,7 +78,6 @@ class MeshFollower {
   readonly #histories: (DiscoveryHistory | undefined)[] = []
   /** Resolve when one source has sent its past items, or has failed. */
   readonly #recalls: Promise<void>[] = []
-  #left = false
 
   constructor(connection: ObserverConnection, request: FollowRequest) {
     this.#connection = connection
@@ -91,8 +86,7 @@ class MeshFollower {
     this.#scope.ackMs = OBSERVER_ACK_MS
   }
 
-  leave(): void {
-    this.#left = true
+  #leave(): void {
     this.#scope.cancel('the observer stopped following')
     this.#scope.close()
   }
@@ -111,10 +105,8 @@ class MeshFollower {
         if (missed > 0) yield* select([{ gap: { at: Date.now(), type: 'lagged', missed, actor: undefined } }])
         yield* select(items)
       }
-    } catch (error) {
-      if (!this.#left) throw error
     } finally {
-      this.leave()
+      this.#leave()
       await Promise.all(this.#tasks)
     }
   }

@@ -19,8 +19,26 @@ export abstract class CancelListener {
 
   protected abstract onCancelled(reason: Cancelled): void
 
-  get hasListeners(): boolean {
+  /** Called when a deadline of its scope has become later. */
+  protected onDeadlineMoved(): void {}
+
+  protected get isListenedTo(): boolean {
     return this.#first !== undefined
+  }
+
+  protected listeners(): CancelListener[] {
+    const all: CancelListener[] = []
+    for (let listener = this.#first; listener !== undefined; listener = listener.#after) all.push(listener)
+    return all
+  }
+
+  /** Calls {@link onDeadlineMoved} of the listeners, also in nested scopes. */
+  protected announceDeadline(): void {
+    const pending = this.listeners()
+    for (const listener of pending) {
+      listener.onDeadlineMoved()
+      for (let inner = listener.#first; inner !== undefined; inner = inner.#after) pending.push(inner)
+    }
   }
 
   /** Stops listening. Safe to call when not linked. */

@@ -1,7 +1,9 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CancelCallback, CancelListener } from './cancel-listener.ts'
+import type { WorkList } from './open-work.ts'
 import { SavedContext } from './saved-context.ts'
+import { SignalLink } from './signal-link.ts'
 import { Cancelled } from '../errors/errors.ts'
 import { tracing } from './tracing.ts'
 import { afterHolds } from './holds.ts'
@@ -44,19 +46,26 @@ export interface CallRef {
  *
  * Cancelling a scope cancels its descendants with the same reason *instance*. As in Trio, a scope recognises its own
  * cancellation by identity.
+ *
+ * A scope whose block has {@link end}ed without a cancel stands for its parent.
  */
 export class CancelScope extends CancelListener {
+  /** The open work of the nearest nursery, to which calls and streams that begin here belong. */
+  work: WorkList | undefined
   #reason: Cancelled | undefined
   #own: Cancelled | undefined
   #controller: AbortController | undefined
   #deadline = Number.POSITIVE_INFINITY
   #ackMs: number | undefined
-  readonly #parent: CancelScope | undefined
+  #parent: CancelScope | undefined
   #beside: CancelScope | undefined
+  /** The parent, once the block has ended. */
+  #heir: CancelScope | undefined
 
   constructor(parent?: CancelScope) {
     super()
     this.#parent = parent
+    this.work = parent?.work
     parent?.link(this)
   }
 
@@ -95,12 +104,12 @@ export class CancelScope extends CancelListener {
 
   /** Whether this scope or one above it was cancelled. */
   get cancelled(): boolean {
-    return this.#reason !== undefined
+    return this.reason !== undefined
   }
 
   /** The cancellation reason, if cancelled. */
   get reason(): Cancelled | undefined {
-    return this.#reason
+    return this.#reason ?? this.#heir?.reason
   }
 
   /** The reason, if this scope was cancelled directly and not through an ancestor. */
@@ -111,6 +120,7 @@ export class CancelScope extends CancelListener {
   /** An `AbortSignal` view for `fetch`, timers and other libraries, made at first use. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
+      if (this.#heir !== undefined && this.#reason === undefined) return this.#heir.signal
       this.#controller = new AbortController()
       if (this.#reason !== undefined) this.#controller.abort(this.#reason)
     }
@@ -122,16 +132,28 @@ export class CancelScope extends CancelListener {
     return this.#controller !== undefined
   }
 
+  /** Whether anything waits for a cancel. */
+  get hasListeners(): boolean {
+    return this.listeners().some((listener) => !(listener instanceof SignalLink))
+  }
+
   /** The nearest deadline of this scope and those above it, on the clock of its process, or `Infinity`. */
   get deadline(): number {
-    let nearest = afterHolds(this, this.#deadline)
+    let nearest = this.ownDeadline
     for (let above = this.#parent; above !== undefined; above = above.#parent)
       if (above.#deadline < nearest) nearest = Math.min(nearest, afterHolds(above, above.#deadline))
     return nearest
   }
 
   set deadline(at: number) {
+    const isLater = at > this.#deadline
     this.#deadline = at
+    if (isLater && this.isListenedTo) this.announceDeadline()
+  }
+
+  /** The deadline of this scope alone, or `Infinity`. */
+  protected get ownDeadline(): number {
+    return afterHolds(this, this.#deadline)
   }
 
   /**
@@ -153,7 +175,7 @@ export class CancelScope extends CancelListener {
 
   /** Cancels this scope and everything below it; later calls change nothing. */
   cancel(why: string | Cancelled = 'the scope was cancelled'): void {
-    if (this.#reason !== undefined) return
+    if (this.cancelled) return
     this.#own = typeof why === 'string' ? new Cancelled(tenantOf(this)?.name ?? actorName, why) : why
     this.#markCancelled(this.#own)
     this.notifyAll(this.#own)
@@ -161,24 +183,22 @@ export class CancelScope extends CancelListener {
 
   /** Adds a listener, or notifies it at once if already cancelled. */
   link(listener: CancelListener): void {
-    if (this.#reason === undefined) this.adopt(listener)
-    else this.inform(listener, this.#reason)
+    if (this.#reason !== undefined) this.inform(listener, this.#reason)
+    else if (this.#heir === undefined) this.adopt(listener)
+    else this.#heir.link(listener)
   }
 
   /** Calls back on cancellation, at once if already cancelled. Returns a function that unsubscribes. */
   onCancel(callback: (reason: Cancelled) => void): () => void {
-    if (this.#reason !== undefined) {
-      callback(this.#reason)
-      return nothing
-    }
     const listener = new CancelCallback(callback)
-    this.adopt(listener)
+    this.link(listener)
     return () => listener.unlink()
   }
 
   /** @throws Cancelled when this scope is cancelled */
   throwIfCancelled(): void {
-    if (this.#reason !== undefined) throw this.#reason
+    const { reason } = this
+    if (reason !== undefined) throw reason
   }
 
   /**
@@ -186,16 +206,18 @@ export class CancelScope extends CancelListener {
    * loop that swallows cancellations would starve timers and signals.
    */
   async checkpoint(): Promise<void> {
-    if (this.#reason === undefined) return
-    checkpointCounts.set(this.#reason, failedCheckpoints(this.#reason) + 1)
+    const { reason } = this
+    if (reason === undefined) return
+    checkpointCounts.set(reason, failedCheckpoints(reason) + 1)
     await this.finalCheckpoint()
   }
 
   /** The checkpoint at the end of an operation, which {@link failedCheckpoints} does not count. */
   async finalCheckpoint(): Promise<void> {
-    if (this.#reason === undefined) return
+    const { reason } = this
+    if (reason === undefined) return
     await nextTurn()
-    throw this.#reason
+    throw reason
   }
 
   /** Runs a function with this scope as the ambient one of everything it starts. */
@@ -217,10 +239,41 @@ export class CancelScope extends CancelListener {
     return this.runIn(startContextOf(this), body)
   }
 
-  /** Detaches the scope from its parent and its listeners. */
+  /** Detaches the scope from its parent and its listeners. Use {@link end} if the user's code has run in it. */
   close(): void {
+    this.#deadline = Number.POSITIVE_INFINITY
     this.unlink()
     this.release()
+  }
+
+  /**
+   * Ends a block. Its deadline is gone, and whatever it has left behind goes on under the nearest open block. A
+   * cancelled scope stays cancelled, or the loser of a race would come back to life.
+   */
+  end(): void {
+    this.unlink()
+    this.deadline = Number.POSITIVE_INFINITY
+    if (this.#reason !== undefined || this.#heir !== undefined) return
+    let heir = this.#parent ?? this.#beside
+    // A timer that sets itself again inside a block must not build an endless chain. Subclasses identify calls and users.
+    while (heir?.constructor === CancelScope && heir.#reason === undefined && heir.#heir !== undefined)
+      heir = heir.#heir
+    if (heir === undefined) return this.release()
+    this.#parent = heir
+    this.#beside = undefined
+    this.#heir = heir
+    if (this.#controller !== undefined) heir.link(new SignalLink(this.#controller))
+    if (this.isListenedTo) this.#passListenersOn(heir)
+  }
+
+  #passListenersOn(heir: CancelScope): void {
+    const { reason } = heir
+    // A shield has kept this cancel from them.
+    if (reason !== undefined) return this.notifyAll(reason)
+    for (const listener of this.listeners()) {
+      listener.unlink()
+      heir.link(listener)
+    }
   }
 
   protected override onCancelled(reason: Cancelled): void {
@@ -326,5 +379,3 @@ export function untilCancelled<T>(scope: CancelScope, promise: PromiseLike<T>): 
   promise.then(resolve, reject)
   return result.finally(unlink)
 }
-
-function nothing(): void {}

@@ -1,4 +1,5 @@
 import { inspect } from 'node:util'
+import { noteBlockEnd } from './block-ends.ts'
 import { CancelScope, currentScope } from './cancel-scope.ts'
 import { isCancellationError, noteInterrupted } from './cancellation-errors.ts'
 import { now, startTimer, stopTimer } from './clock.ts'
@@ -25,6 +26,9 @@ export type CancelScopeHandle = Pick<CancelScope, 'cancel' | 'cancelled' | 'sign
  * scope that was cancelled absorbs its `Cancelled`, and all inner scopes see that same object. Each scope is one
  * object, and leaves no listener behind.
  *
+ * When the body ends without a cancel, the scope's deadline is gone. Its open calls and streams, its signal, and any
+ * server or timer that it has begun go on under the nearest open block, and are cancelled with that.
+ *
  * - A function that swallows `Cancelled` and returns counts as successful. Its scope or call returns the value.
  * - A loop that swallows every cancellation never ends. It does not starve other tasks, because a cancel point rejects
  *   only after a turn of the event loop.
@@ -43,13 +47,16 @@ export type CancelScopeHandle = Pick<CancelScope, 'cancel' | 'cancelled' | 'sign
 export async function cancelScope<T>(body: (scope: CancelScopeHandle) => T | Promise<T>): Promise<ScopeResult<T>> {
   checkBody('cancelScope', body)
   const scope = new CancelScope(currentScope())
+  let thrown: unknown
   try {
     return { cancelled: false, value: await scope.run(async () => await body(scope)) }
   } catch (error) {
+    thrown = error
     if (isCancellationError(error, scope.ownReason)) return { cancelled: true, value: undefined }
     throw error
   } finally {
-    scope.close()
+    scope.end()
+    noteBlockEnd(scope, thrown)
   }
 }
 
@@ -104,7 +111,8 @@ export async function failAfter<T>(ms: number, body: () => T | Promise<T>): Prom
  *
  * If the enclosing scope is cancelled, the body is cancelled only once that time has passed.
  *
- * A shield also protects the nurseries and actors that its body starts.
+ * A shield also protects the nurseries and actors that its body starts. The protection ends with the body, so await
+ * what it begins.
  *
  * @param ms milliseconds, 0 to 2^31-1, counted from the start of the body
  * @example
@@ -121,6 +129,7 @@ export async function shield<T>(ms: number, body: () => T | Promise<T>): Promise
   checkBody('shield', body)
   const outer = currentScope()
   const scope = CancelScope.beside(outer)
+  scope.work = outer.work
   let unlink: (() => void) | undefined
   const timer = new HoldableTimer(scope, ms, () => {
     unlink = outer.onCancel((reason) => scope.cancel(reason))
@@ -130,14 +139,14 @@ export async function shield<T>(ms: number, body: () => T | Promise<T>): Promise
   } finally {
     stopTimer(timer)
     unlink?.()
-    scope.close()
+    scope.end()
   }
 }
 
 /**
  * Waits for a number of milliseconds. A cancel point.
  *
- * @param ms milliseconds, 0 to 2^31-1
+ * @param ms milliseconds, 0 to 2^31-1, or `Infinity` to wait for a cancel
  * @throws Cancelled as soon as the current scope is cancelled
  * @example
  * ```ts
@@ -145,13 +154,15 @@ export async function shield<T>(ms: number, body: () => T | Promise<T>): Promise
  * ```
  */
 export async function sleep(ms: number): Promise<void> {
-  checkMs('sleep', ms)
+  const isEndless = ms === Infinity
+  if (!isEndless) checkMs('sleep', ms)
   const scope = currentScope()
   if (scope.cancelled) await scope.checkpoint()
   const { promise, resolve, reject } = Promise.withResolvers<void>()
-  const timer = startTimer(ms, resolve)
+  // Like any other sleep, an endless one keeps the process alive. No fake clock may skip to its end.
+  const timer = isEndless ? setInterval(() => {}, MAX_TIMEOUT_MS) : startTimer(ms, resolve)
   const unlink = scope.onCancel(reject)
-  const wait = beginWait(`sleeping for ${ms} ms`)
+  const wait = beginWait(isEndless ? 'sleeping until it is cancelled' : `sleeping for ${ms} ms`)
   try {
     await promise
   } catch (error) {

@@ -23,7 +23,7 @@ export class SupervisedTask<T> implements Supervised {
   #scope = new CancelScope()
   #run: Promise<ChildExit> | undefined
 
-  /** @param outer the nursery's scope. The task inherits its deadline, but only the supervisor cancels the task. */
+  /** @param outer the nursery's scope. Only the supervisor cancels the task. */
   constructor(
     name: string,
     task: () => T | Promise<T>,
@@ -41,7 +41,7 @@ export class SupervisedTask<T> implements Supervised {
 
   async start(onExit: (exit: ChildExit) => void): Promise<void> {
     const scope = CancelScope.beside(this.#outer)
-    scope.deadline = this.#outer.deadline
+    scope.work = this.#outer.work
     this.#scope = scope
     const run = Promise.withResolvers<ChildExit>()
     // Set this first: the task may cancel its nursery synchronously, which then waits for this run.
@@ -49,7 +49,7 @@ export class SupervisedTask<T> implements Supervised {
     this.recorder.up()
     run.resolve(this.#perform(scope))
     void run.promise.then((exit) => {
-      if (!scope.cancelled) onExit(exit)
+      if (scope.ownReason === undefined) onExit(exit)
     })
   }
 
@@ -75,7 +75,7 @@ export class SupervisedTask<T> implements Supervised {
       this.#last = { error }
       return isCancellationError(error, scope.reason) ? { kind: 'shutdown' } : { kind: 'abnormal', error }
     } finally {
-      scope.close()
+      scope.end()
     }
   }
 }

@@ -34,5 +34,5 @@ export function batch<T>(
   checkSource('batch', source)
   const { size, ms } = readOptions('batch', options, OPTIONS)
   if (size === undefined && ms === undefined) throw new InvalidArgument('batch needs the option size, ms or both')
-  return new Collector<T, T[]>([source], { size: size ?? MAX_BATCH_SIZE, ms, toResult: (items) => items })
+  return new Collector<T, T[]>('batch', [source], { size: size ?? MAX_BATCH_SIZE, ms, toResult: (items) => items })
 }

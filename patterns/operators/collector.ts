@@ -23,8 +23,8 @@ export class Collector<T, R> extends Operator<T, R> {
   #timer: ReturnType<typeof startTimer> | undefined
   #isDue = false
 
-  constructor(sources: readonly Source<T>[], settings: CollectorSettings<T, R>) {
-    super(sources)
+  constructor(verb: string, sources: readonly Source<T>[], settings: CollectorSettings<T, R>) {
+    super(verb, sources)
     this.#settings = settings
   }
 

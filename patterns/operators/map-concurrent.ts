@@ -37,7 +37,7 @@ export function mapConcurrent<T, R>(
   checkBody('mapConcurrent', fn)
   const { concurrency, ordered = true } = readOptions('mapConcurrent', options, OPTIONS)
   const limit = OPTIONS.concurrency(concurrency, 'concurrency')
-  return new ConcurrentMap(source, fn, { concurrency: () => limit, readAhead: () => limit, ordered })
+  return new ConcurrentMap('mapConcurrent', source, fn, { concurrency: () => limit, readAhead: () => limit, ordered })
 }
 
 interface ConcurrentMapSettings {
@@ -63,8 +63,13 @@ export class ConcurrentMap<T, R> extends Operator<T, R> {
   #completed = 0
   #delivered = 0
 
-  constructor(source: Source<T>, fn: (item: T, index: number) => R | PromiseLike<R>, settings: ConcurrentMapSettings) {
-    super([source])
+  constructor(
+    verb: string,
+    source: Source<T>,
+    fn: (item: T, index: number) => R | PromiseLike<R>,
+    settings: ConcurrentMapSettings,
+  ) {
+    super(verb, [source])
     this.#fn = fn
     this.#settings = settings
   }

@@ -18,5 +18,5 @@ export function merge<Sources extends readonly Source<unknown>[]>(
   ...sources: Sources
 ): AsyncIterableIterator<ItemOf<Sources[number]>, undefined> & AsyncDisposable {
   for (const source of sources) checkSource('merge', source)
-  return new Collector(sources, { size: 1, toResult: ([item]) => item as ItemOf<Sources[number]> })
+  return new Collector('merge', sources, { size: 1, toResult: ([item]) => item as ItemOf<Sources[number]> })
 }

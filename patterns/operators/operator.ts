@@ -1,9 +1,13 @@
+import type { Cancelled } from '../../node/errors/errors.ts'
+import { noteBlockEnd } from '../../node/scopes/block-ends.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { dependOn } from '../../node/scopes/open-work.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { Fifo } from '../../node/async/fifo.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
 import { addObservableInterop } from '../../rpc/streams/observable.ts'
+import { StreamUsage } from '../../rpc/streams/stream-usage.ts'
 import { isClosingError, openSource, type Source, type SourceReader } from './open-source.ts'
 
 export type Next<R> = IteratorResult<R, undefined>
@@ -17,7 +21,7 @@ export interface Input<T> {
 /** A pending `next()`. */
 interface Consumer<R> {
   readonly resolve: (next: Next<R> | Promise<Next<R>>) => void
-  readonly unlink: () => void
+  unlink?: () => void
 }
 
 /**
@@ -37,11 +41,16 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
   readonly #context = new SavedContext()
   readonly #ended = Promise.withResolvers<void>()
   readonly #consumers = new Fifo<Consumer<R>>()
+  readonly #usage: StreamUsage
   #scope: CancelScope | undefined
+  #unlink: (() => void) | undefined
   #failure: { readonly error: unknown } | undefined
 
-  constructor(sources: readonly Source<T>[]) {
+  /** @param verb the function that has made it, for errors and warnings */
+  constructor(verb: string, sources: readonly Source<T>[]) {
     this.#sources = sources
+    this.#usage = new StreamUsage(this, `the stream of ${verb}`, this.#parent, async () => await this.#closeUnread())
+    dependOn(this, sources)
   }
 
   /** Removes and returns the next result, if it is ready. */
@@ -54,15 +63,15 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
   protected abstract onEnd(): Promise<void> | undefined
   protected abstract dropResults(): void
 
+  /** Returns the next result. A cancel point, with the rules of `RemoteStream.next`. */
   next(): Promise<Next<R>> {
     this.#start()
-    const scope = currentScope()
-    if (scope.cancelled) this.abort(scope.reason)
+    const reader = currentScope()
+    if (reader.cancelled && !this.#endsWithRead()) return reader.checkpoint() as Promise<never>
+    if (reader.cancelled) this.#onLoopCancelled(reader.reason!)
     const next = this.isAwaited ? undefined : this.take()
     const result =
-      next === undefined
-        ? new Promise<Next<R>>((resolve) => this.#consumers.push({ resolve, unlink: scope.onCancel(this.abort) }))
-        : Promise.resolve(next)
+      next === undefined ? new Promise<Next<R>>((resolve) => this.#wait(reader, resolve)) : Promise.resolve(next)
     this.advance()
     return result
   }
@@ -70,13 +79,16 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
   /** Cancels the work in progress, waits for it and closes the sources. Rejects if the clean-up of one throws. */
   async return(): Promise<Next<R>> {
     this.#start()
+    this.#usage.onReturn()
     this.dropResults()
     this.#failure = undefined
     this.end('the consumer left the stream')
-    return await this.#last()
+    await this.#throwFailure()
+    return { done: true, value: undefined }
   }
 
   [Symbol.asyncIterator](): this {
+    this.#usage.isLoop = true
     return this
   }
 
@@ -105,16 +117,48 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
       const next = this.take()
       if (next === undefined && !this.isEnding) return
       const { resolve, unlink } = this.#consumers.shift()!
-      unlink()
+      unlink?.()
+      this.#usage.waiting -= 1
       // The delay lets a `return()` that has caused the end get the error of the clean-up.
       resolve(next ?? Promise.resolve().then(() => this.#last()))
     }
+  }
+
+  /** Whether the cancel of a read ends the whole stream. */
+  #endsWithRead(): boolean {
+    return this.#usage.isLoop || this.#parent.cancelled
+  }
+
+  #wait(reader: CancelScope, resolve: Consumer<R>['resolve']): void {
+    const consumer: Consumer<R> = { resolve }
+    this.#consumers.push(consumer)
+    this.#usage.waiting += 1
+    if (reader.cancelled) return
+    consumer.unlink = reader.onCancel((reason) => {
+      if (this.#endsWithRead()) return this.#onLoopCancelled(reason)
+      this.#consumers.remove(consumer)
+      this.#usage.waiting -= 1
+      resolve(Promise.reject(reason))
+    })
+  }
+
+  #onLoopCancelled(reason: Cancelled): void {
+    if (!this.isEnding) this.#usage.onLoopCancelled(reason)
+    this.abort(reason)
+  }
+
+  /** Unlike `return()`, this keeps an error that no read has thrown. */
+  async #closeUnread(): Promise<void> {
+    this.dropResults()
+    this.end('its nursery has ended')
+    await this.#throwFailure()
   }
 
   #start(): void {
     if (this.#scope !== undefined) return
     const scope = new CancelScope(this.#parent)
     this.#scope = scope
+    scope.work?.add(this.#usage)
     const attempt = (step: () => unknown): void => {
       try {
         this.runInScope(step)
@@ -124,7 +168,7 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
     }
     // All are opened even if one fails, because only an open source can be closed.
     for (const source of this.#sources) attempt(() => this.inputs.push({ reader: openSource(source), state: 'idle' }))
-    scope.onCancel(this.abort)
+    this.#unlink = scope.onCancel(this.abort)
     if (this.#failure === undefined && !this.isEnding) attempt(() => this.onStart())
     if (this.#failure !== undefined) this.end('its stream could not start')
   }
@@ -139,6 +183,8 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
     if (this.isEnding) return
     this.dropResults()
     this.noteError(error)
+    this.#usage.failReads(error)
+    this.#usage.isEnding = true
     this.end('the consumer was cancelled')
   }
 
@@ -150,19 +196,30 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
     this.#ended.resolve(this.#shutDown())
   }
 
-  /** Waits for the shutdown. Throws the failure once, as a generator does. */
+  /** The result of a read after the last item. */
   async #last(): Promise<Next<R>> {
+    await this.#throwFailure()
+    this.#usage.assertOpen()
+    return { done: true, value: undefined }
+  }
+
+  /** Waits for the shutdown. Throws the failure once, as a generator does. */
+  async #throwFailure(): Promise<void> {
     await this.#ended.promise
+    this.#usage.unlink()
     const failure = this.#failure
     this.#failure = undefined
     if (failure !== undefined) throw failure.error
-    return { done: true, value: undefined }
   }
 
   async #shutDown(): Promise<void> {
     await this.onEnd()
     await Promise.all(this.inputs.map((input) => this.#close(input)))
-    this.scope.close()
+    this.#unlink?.()
+    this.scope.end()
+    noteBlockEnd(this.scope, this.#failure?.error)
+    // A failed stream stays in its nursery until somebody has seen the error.
+    if (this.#failure === undefined || this.#usage.isEnding) this.#usage.unlink()
   }
 
   async #close({ reader, state }: Input<T>): Promise<void> {

@@ -75,7 +75,7 @@ export function poolMap<Item>(
   }
 
   const ahead = (): number => (options.retry === undefined ? 0 : scheduler.workers.aheadFor(id))
-  return new ConcurrentMap(inputs, apply as (input: unknown, index: number) => Promise<Item>, {
+  return new ConcurrentMap(`${verb} with ${id}`, inputs, apply as (input: unknown, index: number) => Promise<Item>, {
     concurrency: () => scheduler.capacityFor(id) + ahead(),
     readAhead: () => readAhead ?? Math.max(POOL_READ_AHEAD, 4 * scheduler.workers.slots) + ahead(),
     ordered,

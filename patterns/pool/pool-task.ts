@@ -1,7 +1,9 @@
+import { isOwnFailure, logUnlessThrown } from '../../node/actor/lost-errors.ts'
 import { Cancelled } from '../../node/errors/errors.ts'
 import { CancelListener } from '../../node/scopes/cancel-listener.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
+import { OpenCall } from '../../node/scopes/open-work.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
 import type { Layered } from '../../rpc/caller/call-options.ts'
@@ -41,6 +43,7 @@ export class PoolTask extends CancelListener {
   previous: PoolTask | undefined
   next: PoolTask | undefined
   #unsubscribe: (() => void) | undefined
+  #open: OpenCall | undefined
 
   constructor(
     functionId: string,
@@ -65,9 +68,15 @@ export class PoolTask extends CancelListener {
     return this.options.retry === 'idempotent' && this.lostRuns === 0 && !this.isTraced
   }
 
+  get doing(): string {
+    return `running ${this.functionId} in a pool`
+  }
+
   /** Follows the current scope and the signals, until {@link stopListening}. */
   listen(): void {
     const { signals } = this.options
+    // A stream lists itself.
+    if (this.onStream === undefined) this.#open = this.scope.work?.add(new OpenCall(this, this.outcome.promise))
     this.scope.link(this)
     if (signals.length === 0 || this.cancelled !== undefined) return
     this.#unsubscribe = onAbort(signals, (error) =>
@@ -75,7 +84,12 @@ export class PoolTask extends CancelListener {
     )
   }
 
-  stopListening(): void {
+  /** @param error undefined if it has succeeded */
+  stopListening(error: unknown): void {
+    const { cancelled, scope } = this
+    if (cancelled !== undefined && isOwnFailure(error))
+      logUnlessThrown(`the task ${this.functionId} has failed after its cancel`, error, cancelled.reason, scope)
+    this.#open?.end(error)
     this.holder = undefined
     this.unlink()
     this.#unsubscribe?.()

@@ -55,6 +55,11 @@ export interface PoolTaskOptions {
   /** @deprecated Use {@link timeoutMs}. */
   readonly timeout?: number
   /**
+   * Milliseconds that a cancelled task may take for its clean-up before its worker is killed, 0 to 2^31-1 or
+   * `Infinity`. Default: the pool's `graceMs`.
+   */
+  readonly graceMs?: number
+  /**
    * Declares that tasks are safe to run more than once. A task whose worker dies then runs up to 3 times in total.
    * Workers on other hosts then also receive tasks before they are free. Errors and timeouts are not retried. Not
    * allowed for streams or streaming arguments. Default: none.

@@ -1,12 +1,14 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { dependOn } from '../../node/scopes/open-work.ts'
 import { markAsPool, openNursery } from '../../nursery/nursery.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { loadPlacement } from '../../nursery/spawn/spawn.ts'
 import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { DeferredStream } from '../../rpc/caller/deferred-stream.ts'
 import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
+import { isStream } from '../../rpc/streams/stream-sources.ts'
 import { poolMap } from './pool-map.ts'
 import { type PoolOpener, poolSettings } from './pool-settings.ts'
 import { PoolTask } from './pool-task.ts'
@@ -91,10 +93,11 @@ function submitStream(
   args: readonly unknown[],
   options: PoolTask['options'],
 ): DeferredStream<unknown> {
-  return new DeferredStream((attempt) => {
+  const stream = new DeferredStream(`the stream of ${functionId} in a pool`, (attempt) => {
     const task = new PoolTask(functionId, args, options, attempt)
     const outcome = scheduler.submit(task)
     const unlink = scheduler.streams.onCancel((reason) => task.cancel(reason))
     return { outcome: outcome.finally(unlink), cancel: (reason) => task.cancel(reason) }
   })
+  return dependOn(stream, args.filter(isStream))
 }

@@ -142,7 +142,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     if (error !== task.cancelled?.error || error instanceof DeadlineExceeded) this.#counts.failed++
     if (isPerCallError(error)) task.outcome.resolve(raiseAtCallSite(error))
     else task.outcome.reject(error)
-    this.#finish(task)
+    this.#finish(task, error)
   }
 
   requeue(task: PoolTask): void {
@@ -209,8 +209,8 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     this.fail(task, error)
   }
 
-  #finish(task: PoolTask): void {
-    task.stopListening()
+  #finish(task: PoolTask, error?: unknown): void {
+    task.stopListening(error)
     this.unfinished--
     if (this.unfinished === 0) this.#drained?.resolve()
   }
@@ -290,7 +290,11 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   #queueIn(worker: Worker, task: PoolTask, args: Uint8Array): void {
     task.queue!.remove(task)
     const { graceMs, concurrency } = this.#settings
-    void this.#run(worker, new QueuedCall(worker, task, args, this, graceMs), worker.load >= concurrency)
+    void this.#run(
+      worker,
+      new QueuedCall(worker, task, args, this, task.options.graceMs ?? graceMs),
+      worker.load >= concurrency,
+    )
   }
 
   #call(worker: Worker, queue: TaskQueue): void {

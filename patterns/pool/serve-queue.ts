@@ -74,10 +74,11 @@ class WorkerQueue {
     return new Promise((resolve) => {
       const wake = (hasSlot: boolean): void => {
         this.#waiting.delete(wake)
+        unlink()
         resolve(hasSlot)
       }
       this.#waiting.add(wake)
-      call.onCancel(() => wake(false))
+      const unlink = call.onCancel(() => wake(false))
     })
   }
 

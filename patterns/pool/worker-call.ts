@@ -9,6 +9,7 @@ import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { startLoopTimer } from '../../node/scopes/clock.ts'
 import { HoldableTimer, isHeld } from '../../node/scopes/holds.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { BATCH, type BatchEntry, type BatchReply } from './builtins.ts'
 import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
@@ -40,7 +41,7 @@ export class WorkerCall implements TaskHolder {
   protected readonly tasks: PoolTask[]
   readonly #batch: BatchEntry[] | undefined
   protected readonly sink: TaskSink
-  readonly #graceMs: number
+  #graceMs = 0
   protected readonly scope: CancelScope
   protected isAnswered = false
   /** The index of the first task without an outcome. */
@@ -55,10 +56,8 @@ export class WorkerCall implements TaskHolder {
     this.tasks = tasks
     this.#batch = batch
     this.sink = sink
-    this.#graceMs = graceMs
     this.scope = CancelScope.beside(tasks[0]!.scope)
-    // A cancelled call must not give up before the kill, or the worker would count as free.
-    this.scope.ackMs = graceMs + CANCEL_ACK_MS
+    this.#setGrace(graceMs)
     for (const task of tasks) task.holder = this
   }
 
@@ -96,8 +95,16 @@ export class WorkerCall implements TaskHolder {
   onTaskCancelled(task: PoolTask): void {
     this.recall()
     if (task.holder !== this) return
+    if (task.options.graceMs !== undefined) this.#setGrace(task.options.graceMs)
     this.scope.cancel(task.cancelled!.reason)
     this.armKill(task.functionId, 0)
+  }
+
+  #setGrace(ms: number): void {
+    // Timers must hold this with what is added to it.
+    this.#graceMs = Math.min(ms, MAX_TIMEOUT_MS / 2)
+    // A cancelled call must not give up before the kill, or the worker would count as free.
+    this.scope.ackMs = this.#graceMs + CANCEL_ACK_MS
   }
 
   /** Kills the worker unless the cancelled call ends within its grace period and `extraMs`. */

@@ -3,13 +3,14 @@ import type { Cancelled } from '../../node/errors/errors.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
+import { dependOn, trackCall } from '../../node/scopes/open-work.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { LazyState } from '../../nursery/runtime/runtime-state.ts'
-import { assertNoRetry, type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
-import { CallScope } from '../../rpc/caller/call-scope.ts'
+import { assertNoRetry, hasLimits, type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { CallScope, isUsersCall } from '../../rpc/caller/call-scope.ts'
 import type { RunResult } from '../../rpc/caller/call-types.ts'
 import { DeferredStream } from '../../rpc/caller/deferred-stream.ts'
-import { type Portal, WITH_OPTIONS } from '../../rpc/caller/portal.ts'
+import { CALL_BY_ID, type Portal, WITH_OPTIONS } from '../../rpc/caller/portal.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import type { RemoteStream } from '../../rpc/caller/remote-stream.ts'
 import { copyArguments } from '../../rpc/caller/request.ts'
@@ -94,13 +95,14 @@ export class Service {
   run<F extends AnyFunction>(fn: F, ...args: Parameters<F>): ServiceResult<F> {
     const { id, kind } = exposedFunction(fn)
     if (kind === 'stream') return this.stream(id, ...args) as ServiceResult<F>
-    return (this.#callNow(fn, id, args) ?? this.#callInSteps(id, args)) as ServiceResult<F>
+    const outcome = this.#callNow(id, args) ?? this.#callInSteps(id, args)
+    return trackCall(currentScope().work, this.#calling(id), outcome) as ServiceResult<F>
   }
 
   /** Calls a function by `namespace#name`, untyped: for callers that do not have the module. */
   async call(functionId: string, ...args: unknown[]): Promise<unknown> {
     checkFunctionId(functionId)
-    return await this.#callInSteps(functionId, args)
+    return await trackCall(currentScope().work, this.#calling(functionId), this.#callInSteps(functionId, args))
   }
 
   /** Like {@link call}, for an `async function*`. */
@@ -108,7 +110,7 @@ export class Service {
     checkFunctionId(functionId)
     assertNoRetry(this.#options, 'a stream', 'service')
     const scope = this.#open(functionId)
-    return new DeferredStream((attempt) => {
+    const stream = new DeferredStream(`the stream of ${functionId} in the group '${this.group}'`, (attempt) => {
       let left: Cancelled | undefined
       const open: Invoke = async (portal, values) =>
         await attempt(portal.stream(functionId, ...values)).catch((error: unknown) => {
@@ -123,21 +125,21 @@ export class Service {
         },
       }
     })
+    return dependOn(stream, args.filter(isStream))
   }
 
   /** The hot path: no scope, no copy and no `await`. Returns undefined if the call needs one of them. */
-  #callNow(fn: AnyFunction, functionId: string, args: unknown[]): Promise<unknown> | undefined {
+  #callNow(functionId: string, args: unknown[]): Promise<unknown> | undefined {
     const options = this.#options
-    const { retry, signals, timeoutMs } = options
+    const { retry, timeoutMs } = options
     if (retry !== undefined || args.some(isStream)) return undefined
     try {
       const router = routersOfActors.of(currentRuntime())?.of(this.group)
       const member = router?.chooseNow(functionId, options)
       if (router === undefined || member === undefined) return undefined
-      const hasLimits = signals.length > 0 || timeoutMs !== undefined
-      const portal = hasLimits ? member.portal[WITH_OPTIONS](options) : member.portal
+      const portal = hasLimits(options) ? member.portal[WITH_OPTIONS](options) : member.portal
       const deadline = timeoutMs === undefined ? undefined : now() + timeoutMs
-      return router.follow(member, portal.run(fn, ...args) as Promise<unknown>, async (error) => {
+      return router.follow(member, portal[CALL_BY_ID](functionId, args), async (error) => {
         await router.fail(member, functionId, error)
         if (!wasRefused(error)) throw router.count(error)
         const rest = deadline === undefined ? this : this.with({ timeoutMs: Math.max(0, Math.ceil(deadline - now())) })
@@ -185,12 +187,13 @@ export class Service {
   }
 
   #open(functionId: string): CallScope {
-    return new CallScope(
-      currentScope(),
-      new CancelScope(),
-      this.#options,
-      `calling ${functionId} in the group '${this.group}'`,
-    )
+    const scope = new CallScope(currentScope(), new CancelScope(), this.#options, this.#calling(functionId))
+    scope.isUsers = isUsersCall(functionId, scope.opener)
+    return scope
+  }
+
+  #calling(functionId: string): string {
+    return `calling ${functionId} in the group '${this.group}'`
   }
 }
 

@@ -1,5 +1,14 @@
 // What each request needs. `decide` compares it with what the sender holds.
-import { type CALL, CANCEL, CANCEL_ACTOR, DESCRIBE, KINSHIP, type LaneRequest, STATS } from '../wire/protocol.ts'
+import {
+  type CALL,
+  CANCEL,
+  CANCEL_ACTOR,
+  DESCRIBE,
+  EXTEND,
+  KINSHIP,
+  type LaneRequest,
+  STATS,
+} from '../wire/protocol.ts'
 import type { Right } from './rights.ts'
 
 /**
@@ -18,8 +27,9 @@ export type Need = Right | 'nothing' | 'membership' | 'membership or see' | 'any
  * have no effect without one.
  */
 export const FRAME_NEEDS = {
-  /** It reaches only the sender's own calls. */
+  /** These two reach only the sender's own calls. */
   [CANCEL]: 'nothing',
+  [EXTEND]: 'nothing',
   [CANCEL_ACTOR]: 'end',
   /** The reply lists only the functions that the sender may call. */
   [DESCRIBE]: 'nothing',

@@ -173,7 +173,7 @@ export class Callee {
     this.#began(task)
     this.#invoked.set(task, peer)
     const ended = (outcome: CallOutcome, error?: unknown): void => {
-      task.close()
+      task.end(error)
       this.#invoked.delete(task)
       this.#ended(task, outcome, error)
     }

@@ -1,6 +1,7 @@
-import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
-import { describeError, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
+import { isAnyCancellationError, isCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { ActorDied, describeError, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { logLostError } from '../../node/actor/lost-errors.ts'
 import { SourceRaised } from '../streams/argument-streams.ts'
 import { isBuiltin } from '../functions/define-builtin.ts'
 import { encodeFailure, type Fidelity } from '../codec/error-codec.ts'
@@ -92,6 +93,7 @@ export class Replies {
     const outcome = cancelled ? 'cancelled' : 'failed'
     if (cancelled && this.#dispatcher.isSilent(task.reason)) return this.#end(task, outcome, task.reason)
     const raised = cancelled ? task.reason : error
+    if (this.#frames.closed && !cancelled) this.#logUndelivered(task, error)
     // The gateway logs what it hides from a user, but gets no stack from here.
     if (task.user !== undefined && task.started && !this.#peerAuth.seesStacks)
       logIfUnforeseen(this, `a user's call of ${task.functionId}`, raised)
@@ -104,6 +106,12 @@ export class Replies {
       return
     }
     this.#end(task, outcome, raised)
+  }
+
+  #logUndelivered(task: Task, error: unknown): void {
+    const isOwn = task.started && !isAnyCancellationError(error) && !(error instanceof ActorDied)
+    if (isOwn && this.#dispatcher.builtins.runsUserCode(task.functionId))
+      logLostError(`${task.functionId} has failed after its caller had gone`, error, task)
   }
 
   #failWhenDrained(task: Task, error: unknown): void {
@@ -162,7 +170,7 @@ export class Replies {
   #end(task: Task, outcome: CallOutcome, raised?: unknown): void {
     const error = raised !== undefined && SourceRaised.is(raised) ? raised.cause : raised
     task.span?.end(outcome, error)
-    task.close()
+    task.end(error)
     this.#tasks.delete(task.id)
     this.#dispatcher.ended(task, outcome, error)
   }

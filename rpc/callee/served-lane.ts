@@ -22,6 +22,7 @@ import {
   CANCEL,
   CANCEL_ACTOR,
   DESCRIBE,
+  EXTEND,
   FAILURE,
   KINSHIP,
   MAX_REASON_CHARS,
@@ -207,6 +208,9 @@ export class ServedLane {
         throw new ProtocolError('a CALL frame has the wrong shape')
       case CANCEL:
         this.#tasks.get(request.id)?.cancel(because(new Cancelled(request.by, request.why), request.cause))
+        return
+      case EXTEND:
+        this.#tasks.get(request.id)?.arm(request.timeoutMs, this.#dispatcher.self)
         return
       case CANCEL_ACTOR:
         this.#frames.send([RESULT, request.id, undefined])

@@ -1,3 +1,4 @@
+import { noteBlockEnd } from '../../node/scopes/block-ends.ts'
 import { type CallRef, CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { type ClockTimer, now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { type ActorRef, Cancelled, DeadlineExceeded } from '../../node/errors/errors.ts'
@@ -50,8 +51,13 @@ export class Task extends CancelScope {
     return this.runInStartContext(span === undefined ? body : () => span.run(body))
   }
 
-  /** Cancels the task at the caller's deadline. */
+  /** Cancels the task at the caller's deadline, which replaces an earlier one. @param timeoutMs 0 for none */
   arm(timeoutMs: number, self: ActorRef): void {
+    stopTimer(this.#timer)
+    if (timeoutMs === 0) {
+      this.deadline = Number.POSITIVE_INFINITY
+      return
+    }
     const ms = Math.min(timeoutMs, 2 ** 31 - 1)
     const deadline = now() + ms
     this.deadline = deadline
@@ -64,12 +70,14 @@ export class Task extends CancelScope {
     this.#timer = startTimer(ms, late)
   }
 
-  override close(): void {
+  /** @param thrown the call's error, if it has failed */
+  override end(thrown?: unknown): void {
     if (this.#timer !== undefined) stopTimer(this.#timer)
     this.countedIn?.delete(this)
     this.countedIn = undefined
     this.heap?.close()
-    super.close()
+    super.end()
+    noteBlockEnd(this, thrown)
   }
 }
 

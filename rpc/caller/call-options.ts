@@ -1,6 +1,7 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionType, type OptionTypes, renamedTo } from '../../node/input/read-options.ts'
+import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 
 /** Options for `portal.with`. */
 export interface CallOptions {
@@ -24,6 +25,12 @@ export interface CallOptions {
    * allowed for streams, contexts or streaming arguments.
    */
   readonly retry?: 'idempotent'
+  /**
+   * Milliseconds that a cancel, a `break` or a disposal waits for the function's clean-up, 0 to 2^31-1 or `Infinity`.
+   * After that the caller goes on with a warning, and logs an error that comes later. Default: 1,000, or in a cancelled
+   * nursery as long as that waits for its actors.
+   */
+  readonly graceMs?: number
 }
 
 const milliseconds = option.milliseconds(0)
@@ -36,6 +43,7 @@ export const CALL_OPTIONS: OptionTypes<CallOptions> = {
   timeoutMs: timeoutType,
   timeout: renamedTo('timeoutMs', timeoutType),
   retry: option.oneOf(['idempotent']),
+  graceMs: (value, path) => (value === Infinity ? MAX_TIMEOUT_MS : milliseconds(value, path)),
 }
 
 /** Options that were given in several steps. */
@@ -57,6 +65,11 @@ export function layerOptions<Options extends CallOptions>(
   if (signal === undefined) signals = []
   else if (!signals.includes(signal)) signals = [...signals, signal]
   return { ...earlier, ...others, signals }
+}
+
+/** Whether a call with these options needs more than its scope. */
+export function hasLimits({ signals, timeoutMs, graceMs }: Layered<CallOptions>): boolean {
+  return signals.length > 0 || timeoutMs !== undefined || graceMs !== undefined
 }
 
 /** @throws InvalidArgument if the options of a portal or service retry `what`, which cannot be sent twice */

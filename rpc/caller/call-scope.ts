@@ -3,15 +3,27 @@ import { isCancellationError, noteInterrupted } from '../../node/scopes/cancella
 import { now } from '../../node/scopes/clock.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
 import { Cancelled, DeadlineExceeded } from '../../node/errors/errors.ts'
-import type { CallLimits } from './pending-call.ts'
-import type { ExplainingScope } from './remote-stream.ts'
+import { isBuiltin } from '../functions/define-builtin.ts'
 import { HoldableTimer } from '../../node/scopes/holds.ts'
+
+/** Limits that apply to a call in addition to its scope. */
+export interface CallLimits {
+  readonly signals: readonly AbortSignal[]
+  /** Milliseconds. */
+  readonly timeoutMs?: number | undefined
+  /** Milliseconds that a cancel waits for the function's clean-up. */
+  readonly graceMs?: number | undefined
+}
 
 /**
  * The scope of a multi-step call, such as a stream or a retry. The caller's scope, the portal, the signal or the
- * timeout can cancel it.
+ * timeout can cancel it. The requests that are made in it are its parts, so no nursery lists them.
  */
-export class CallScope extends CancelScope implements ExplainingScope {
+export class CallScope extends CancelScope {
+  /** The scope in which the call was made. */
+  readonly opener: CancelScope
+  /** Whether it calls one of the user's functions, whose slow or failed clean-up is reported. */
+  isUsers = false
   /** The key of the entity that is called, for trees. */
   key: string | undefined
   readonly #unlink: (() => void)[] = []
@@ -20,12 +32,20 @@ export class CallScope extends CancelScope implements ExplainingScope {
   readonly #doing: string
 
   /** @param doing describes the call in error messages */
-  constructor(parent: CancelScope, portal: CancelScope, { signals, timeoutMs }: CallLimits, doing: string) {
+  constructor(parent: CancelScope, portal: CancelScope, { signals, timeoutMs, graceMs }: CallLimits, doing: string) {
     super(parent)
+    this.opener = parent
+    this.work = undefined
+    if (graceMs !== undefined) this.ackMs = graceMs
     this.#doing = doing
     this.#unlink.push(portal.onCancel((reason) => this.cancel(reason)))
     if (signals.length > 0) this.#unlink.push(onAbort(signals, (reason) => this.#end('its signal was aborted', reason)))
     if (timeoutMs !== undefined) this.#armTimeout(timeoutMs)
+  }
+
+  /** The deadline of its `timeoutMs`, and of the calls that it is a part of. */
+  get timeoutAt(): number {
+    return Math.min(this.ownDeadline, this.opener instanceof CallScope ? this.opener.timeoutAt : Infinity)
   }
 
   override close(): void {
@@ -66,6 +86,11 @@ export class CallScope extends CancelScope implements ExplainingScope {
     this.#translated = { reason, error }
     this.cancel(reason)
   }
+}
+
+/** Whether a call of this function in this scope is the user's own. An entity's attempts, for example, are not. */
+export function isUsersCall(functionId: string, scope: CancelScope): boolean {
+  return scope instanceof CallScope ? scope.isUsers : !isBuiltin(functionId)
 }
 
 /** The key of the entity for which a request is made in this scope, if any. */

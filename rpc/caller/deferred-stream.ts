@@ -1,7 +1,9 @@
-import { Cancelled } from '../../node/errors/errors.ts'
-import { currentScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { isOwnFailure, logLostError } from '../../node/actor/lost-errors.ts'
+import { Cancelled, DeadlineExceeded, GreenroomError } from '../../node/errors/errors.ts'
+import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { type FanOut, fanOut, type SubscribeOptions, type Subscription } from '../streams/fan-out.ts'
 import { addObservableInterop } from '../streams/observable.ts'
+import { StreamUsage } from '../streams/stream-usage.ts'
 import { wasRefused } from './refusals.ts'
 import type { RemoteStream } from './remote-stream.ts'
 
@@ -19,6 +21,7 @@ interface Attempt<T> {
   readonly stream: RemoteStream<T>
   /** Resolves with `undefined` when the call has ended. */
   readonly next: Promise<Attempt<T> | undefined>
+  failure?: { readonly error: unknown }
 }
 
 const DONE = { done: true, value: undefined } as const
@@ -30,61 +33,83 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
   }
 
   readonly #call: DeferredCall
+  readonly #usage: StreamUsage
   #upcoming = Promise.withResolvers<Attempt<T> | undefined>()
-  /** The attempt that is read. */
+  /** The attempt to read next. */
   #attempt = this.#upcoming.promise
+  /** That attempt, once it has begun. */
+  #current: Attempt<T> | undefined
+  /** The attempt that was read last. */
+  #previous: Attempt<T> | undefined
   #latest: RemoteStream<T> | undefined
   /** The cancel reason if the consumer left early, which is not a failure. */
   #left: Cancelled | undefined
   #isDone = false
   #shared: FanOut<T> | undefined
 
-  constructor(start: (attempt: StreamAttempt<T>) => DeferredCall) {
+  /** @param what names the stream in errors and warnings */
+  constructor(what: string, start: (attempt: StreamAttempt<T>) => DeferredCall) {
+    const scope = currentScope()
+    this.#usage = new StreamUsage(this, what, scope, async () => await this.return())
     this.#call = start(async (stream) => await this.#follow(stream))
-    const onEnd = (): void => this.#upcoming.resolve(undefined)
-    this.#call.outcome.then(onEnd, onEnd)
+    scope.work?.add(this.#usage)
+    const onEnd = (error?: unknown): void => {
+      // A failed stream stays in its nursery until somebody has seen the error.
+      if (this.#isDone || !isOwnFailure(error)) this.#usage.unlink()
+      this.#upcoming.resolve(undefined)
+    }
+    this.#call.outcome.then(() => onEnd(), onEnd)
   }
 
+  /** Returns the next item. A cancel point, with the rules of `RemoteStream.next`. */
   async next(): Promise<IteratorResult<T, undefined>> {
+    this.#usage.assertOpen()
     if (this.#isDone) return DONE
-    const unlink = currentScope().onCancel((reason) => this.#leave(reason))
+    const reader = currentScope()
+    const { isLoop } = this.#usage
+    const unlink = isLoop ? reader.onCancel((reason) => this.#leaveLoop(reason)) : undefined
+    this.#usage.waiting += 1
     try {
-      for (let attempt = await this.#attempt; attempt !== undefined; attempt = await this.#attempt) {
-        try {
-          const step = await attempt.stream.next()
-          if (step.done !== true) return step
-        } catch (error) {
-          if ((await attempt.next) === undefined) throw error
-        }
-        this.#attempt = attempt.next
-      }
-      await this.#call.outcome
+      return await this.#read(isLoop ? undefined : reader)
     } catch (error) {
-      if (!this.#isDone) await this.#fail(error)
+      if (!isLoop && reader.cancelled && error === reader.reason) await reader.finalCheckpoint()
+      return this.#isDone ? DONE : await this.#fail(error)
     } finally {
-      unlink()
+      this.#usage.waiting -= 1
+      unlink?.()
     }
-    return DONE
   }
 
   /** Cancels the producer and waits a bounded time for it to stop. Rejects if its clean-up throws. */
   async return(): Promise<IteratorResult<T, undefined>> {
-    if (this.#isDone) return DONE
+    const wasDone = this.#isDone
     this.#isDone = true
+    if (!wasDone) this.#usage.onReturn()
     this.#leave(new Cancelled('the consumer', 'it left the stream'))
+    // The producer's own stream has the error of its clean-up.
     await this.#call.outcome.catch(() => {})
+    this.#usage.unlink()
+    if (wasDone) return DONE
     await this.#latest?.cancel(this.#left!).catch((error: unknown) => {
-      if (!wasRefused(error)) throw error
+      if (wasRefused(error)) return
+      // JavaScript drops this error if the body of the loop has thrown.
+      if (this.#usage.isLoop && isOwnFailure(error))
+        logLostError(`${this.#usage.what} has failed while it was closed`, error)
+      throw error
     })
     return DONE
   }
 
   /** Resolves when the remote generator and its `finally` blocks have ended. Rejects if the generator fails. */
   async finished(): Promise<void> {
+    this.#usage.waiting += 1
     try {
       await this.#call.outcome
     } catch (error) {
       if (error !== this.#left) throw error
+    } finally {
+      this.#usage.waiting -= 1
+      this.#usage.unlink()
     }
   }
 
@@ -92,10 +117,12 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
   subscribe(options?: SubscribeOptions): Subscription<T> {
     // The fan-out must outlive the first subscriber's scope.
     this.#shared ??= outsideScopes(() => fanOut(this))
+    this.#usage.isLoop = true
     return this.#shared.subscribe(options)
   }
 
   [Symbol.asyncIterator](): this {
+    this.#usage.isLoop = true
     return this
   }
 
@@ -119,7 +146,36 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
     currentScope().throwIfCancelled()
   }
 
+  /** @param reader its cancel ends only this read */
+  async #read(reader: CancelScope | undefined): Promise<IteratorResult<T, undefined>> {
+    for (;;) {
+      const attempt =
+        this.#current ?? (await (reader === undefined ? this.#attempt : untilCancelled(reader, this.#attempt)))
+      if (attempt === undefined) break
+      this.#current = attempt
+      try {
+        const step = await attempt.stream.next()
+        if (step.done !== true) return step
+      } catch (error) {
+        if (reader?.cancelled === true && error === reader.reason) throw error
+        attempt.failure ??= { error }
+      }
+      this.#previous = attempt
+      this.#current = undefined
+      this.#attempt = attempt.next
+    }
+    if (this.#previous?.failure !== undefined) throw this.#previous.failure.error
+    await this.#call.outcome
+    return DONE
+  }
+
+  #leaveLoop(reason: Cancelled): void {
+    this.#usage.onLoopCancelled(reason)
+    this.#leave(reason)
+  }
+
   #leave(reason: Cancelled): void {
+    this.#usage.isEnding = true
     this.#left ??= reason
     this.#call.cancel(this.#left)
   }
@@ -127,9 +183,15 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
   /** The call's error explains a death, a timeout or a signal. A cancel says less than the stream that it has cut. */
   async #fail(ofStream: unknown): Promise<never> {
     this.#isDone = true
-    await this.#call.outcome.catch((error: unknown) => {
-      if (ofStream instanceof Cancelled || !(error instanceof Cancelled)) throw error
-    })
-    throw ofStream
+    const error = await this.#call.outcome.then(
+      () => ofStream,
+      (ofCall: unknown) => (ofStream instanceof Cancelled || !(ofCall instanceof Cancelled) ? ofCall : ofStream),
+    )
+    this.#usage.unlink()
+    // A failure is thrown once, as by a generator. A cancel, a timeout and a signal's reason stay.
+    const isFailure =
+      error instanceof GreenroomError && !(error instanceof Cancelled || error instanceof DeadlineExceeded)
+    if (!isFailure) this.#usage.failReads(error)
+    throw error
   }
 }

@@ -47,7 +47,7 @@ import {
   type StreamArgument,
 } from '../wire/protocol.ts'
 import { noteRefusal } from './refusals.ts'
-import { sendRequest, transferableArguments } from './request.ts'
+import { sendExtension, sendRequest, transferableArguments } from './request.ts'
 import type { CallMade, Stats } from '../stats/stats.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
 import { causeToSend } from '../../node/history/history-writer.ts'
@@ -238,6 +238,10 @@ export class Lane implements CallLane {
     const frame = [CANCEL, id, reason.by.slice(0, MAX_REASON_CHARS), reason.why.slice(0, MAX_REASON_CHARS)]
     const cause = causeToSend(reason)
     this.#frames?.sendControl(cause === undefined ? frame : [...frame, cause])
+  }
+
+  sendExtension(call: PendingCall): void {
+    if (this.#frames !== undefined) sendExtension(this.#frames, call)
   }
 
   withdraw(call: PendingCall): void {

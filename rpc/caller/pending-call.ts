@@ -1,3 +1,6 @@
+import { SLOW_CODE } from '../../node/actor/log.ts'
+import { isOwnFailure, logLostError, logUnlessThrown } from '../../node/actor/lost-errors.ts'
+import { warnOften } from '../../node/actor/warn-rarely.ts'
 import { CancelListener } from '../../node/scopes/cancel-listener.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError, noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
@@ -5,9 +8,11 @@ import { type ClockTimer, now, startTimer, stopTimer } from '../../node/scopes/c
 import { ActorDied, type ActorRef, Cancelled, DeadlineExceeded, RemoteActorError } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
+import { OpenCall, type WorkList } from '../../node/scopes/open-work.ts'
 import type { TraceSpan } from '../../node/scopes/tracing.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
 import type { CallGroup } from './call-group.ts'
+import { type CallLimits, CallScope, isUsersCall } from './call-scope.ts'
 import { atCallSite, isPerCallError } from '../codec/call-site.ts'
 import type { CallKind, StreamArgument } from '../wire/protocol.ts'
 import type { CallOutcome, BatchTime, Stats } from '../stats/stats.ts'
@@ -15,20 +20,13 @@ import type { ValueGraph } from '../codec/encode-graph.ts'
 import { afterHolds, isHeld, postpone } from '../../node/scopes/holds.ts'
 
 /**
- * How long a caller waits for a cancelled call to end. In a cancelled nursery, calls wait until the nursery has stopped
- * the actor.
+ * How long a caller waits for a cancelled call to end, unless the call has a `graceMs`. In a cancelled nursery, calls
+ * wait until the nursery has stopped the actor.
  * @limit Internal
  */
 export const CANCEL_ACK_MS = 1_000
 /** Milliseconds by which a deadline may fire earlier on the callee than on the caller. @limit Protocol */
 export const DEADLINE_SKEW_MS = 1_000
-
-/** Limits that apply to a call in addition to its scope. */
-export interface CallLimits {
-  readonly signals: readonly AbortSignal[]
-  /** Milliseconds. */
-  readonly timeoutMs?: number | undefined
-}
 
 /** The part of a lane that a call uses. */
 export interface CallLane {
@@ -36,6 +34,8 @@ export interface CallLane {
   readonly stats: Stats
   /** Sends CANCEL. The callee still replies to the call. */
   sendCancel(call: PendingCall, reason: Cancelled): void
+  /** Sends the call's present deadline. */
+  sendExtension(call: PendingCall): void
   /** Forgets a call that was not sent yet. */
   withdraw(call: PendingCall): void
 }
@@ -70,12 +70,16 @@ export class PendingCall extends CancelListener implements RunningCall {
   #lane: CallLane | undefined
   #group: CallGroup | undefined
   #groupLink: GroupLink | undefined
+  #open: OpenCall | undefined
+  #deadlineLink: DeadlineLink | undefined
   #limiter: CallLimiter | undefined
   #sending: PromiseWithResolvers<void> | undefined
   #reason: Cancelled | undefined
   #timer: LoopTimer | undefined
   #settled = false
   #outOfTime = false
+  /** Whether the wait for its clean-up has ended before the reply. */
+  #isAbandoned = false
   #cut = false
 
   constructor(
@@ -107,8 +111,13 @@ export class PendingCall extends CancelListener implements RunningCall {
     return this.#settled
   }
 
-  /** The earliest deadline, on this process's clock, or `Infinity`. */
+  /**
+   * The deadline that the callee enforces, on this process's clock, or `Infinity`. A stream or a context often outlives
+   * its block, and an older callee cannot extend a deadline. So only the caller enforces those of their blocks.
+   */
   get deadline(): number {
+    if (this.kind === 'stream' || this.kind === 'context')
+      return this.#scope instanceof CallScope ? this.#scope.timeoutAt : Number.POSITIVE_INFINITY
     const above = this.#scope === undefined ? Number.POSITIVE_INFINITY : this.#scope.deadline
     return this.#limiter === undefined ? above : Math.min(above, afterHolds(this, this.#limiter.deadline))
   }
@@ -130,6 +139,17 @@ export class PendingCall extends CancelListener implements RunningCall {
     group.enter()
     this.#groupLink = new GroupLink(this)
     group.link(this.#groupLink)
+  }
+
+  /** Makes a nursery wait for the call. */
+  listIn(work: WorkList): void {
+    this.#open = work.add(new OpenCall(this, this.outcome))
+  }
+
+  /** Passes a later deadline on to the callee, as when the block that had the earlier one has ended. */
+  followDeadline(sent: number): void {
+    this.#deadlineLink = new DeadlineLink(this, sent, () => this.#lane?.sendExtension(this))
+    this.#scope?.link(this.#deadlineLink)
   }
 
   /** Assigns the call to a lane and counts it as started. */
@@ -162,7 +182,7 @@ export class PendingCall extends CancelListener implements RunningCall {
    *
    * @param cut the call's data stream broke; if the peer died, report the death instead of the cancel
    */
-  cancel(reason: Cancelled, cut = false, ackMs = this.#scope?.ackMs ?? CANCEL_ACK_MS): void {
+  cancel(reason: Cancelled, cut = false, ackMs = this.#limiter?.graceMs ?? this.#scope?.ackMs ?? CANCEL_ACK_MS): void {
     if (this.#reason !== undefined || this.#settled) return
     this.#reason = reason
     this.#cut ||= cut
@@ -173,7 +193,7 @@ export class PendingCall extends CancelListener implements RunningCall {
     else {
       this.#timer = new LoopTimer(
         ackMs,
-        () => this.#fail(reason),
+        () => this.#abandon(reason, ackMs),
         () => isHeld(this),
       )
       this.#lane?.sendCancel(this, reason)
@@ -191,12 +211,14 @@ export class PendingCall extends CancelListener implements RunningCall {
   resolve(value: unknown): void {
     if (this.#settled) return
     this.#end('succeeded')
+    this.#open?.end()
     this.span?.end('succeeded')
     this.#settle.resolve(value)
   }
 
   /** Rejects the call. A failure caused by this side's own cancel is replaced with the cancel reason. */
   reject(error: unknown): void {
+    if (this.#reason !== undefined && isOwnFailure(error)) this.#reportCleanUp(error, this.#reason)
     if (this.#settled) return
     if (this.#reason === undefined && isDeadline(error)) {
       // The callee's timer fired first. Wait for the local deadline, whose cancel identifies the scope that expired.
@@ -215,6 +237,31 @@ export class PendingCall extends CancelListener implements RunningCall {
     this.cancel(reason)
   }
 
+  /** The scope, if the call is the user's own. */
+  get #usersScope(): CancelScope | undefined {
+    return this.#scope !== undefined && isUsersCall(this.functionId, this.#scope) ? this.#scope : undefined
+  }
+
+  #abandon(reason: Cancelled, waitedMs: number): void {
+    this.#isAbandoned = true
+    const scope = this.#usersScope
+    const cure = 'To wait longer, call it through with({ graceMs }). If it ignores the cancel, pass on currentSignal()'
+    const what = `${this.#what} was cancelled (${reason.why}) and has not ended after ${waitedMs} ms`
+    scope?.run(warnOften, scope.top, 'rpc', `${what}, so the caller goes on. ${cure} ${SLOW_CODE}`)
+    this.#fail(reason)
+  }
+
+  #reportCleanUp(error: unknown, reason: Cancelled): void {
+    const scope = this.#usersScope
+    if (scope === undefined) return
+    if (this.#isAbandoned) logLostError(`${this.#what} has failed after its caller had gone on`, error, scope)
+    else logUnlessThrown(`${this.#what} has failed after its cancel`, error, reason, scope)
+  }
+
+  get #what(): string {
+    return `the call of ${this.functionId} in ${this.#lane?.peer.name}`
+  }
+
   #fail(error: unknown): void {
     if (this.#settled) return
     const outcome = this.#reason !== undefined && isCancellationError(error, this.#reason) ? 'cancelled' : 'failed'
@@ -222,6 +269,7 @@ export class PendingCall extends CancelListener implements RunningCall {
     if (this.kind === 'value' && this.#lane !== undefined) noteInterrupted(error, this.doing)
     this.#sending?.reject(error)
     const explained = this.#limiter === undefined ? error : this.#limiter.explain(error)
+    this.#open?.end(outcome === 'cancelled' && !(explained instanceof DeadlineExceeded) ? undefined : explained)
     this.span?.end(outcome, explained)
     if (isPerCallError(explained)) this.#settle.resolve(raiseAtCallSite(explained))
     else this.#settle.reject(explained)
@@ -231,6 +279,7 @@ export class PendingCall extends CancelListener implements RunningCall {
     this.#settled = true
     if (this.#began !== undefined) this.#lane?.stats.madeEnded(this.#began, outcome)
     this.unlink()
+    this.#deadlineLink?.unlink()
     this.#timer?.stop()
     if (this.#limiter !== undefined) this.#limiter.disarm()
     if (this.#group !== undefined) {
@@ -254,16 +303,41 @@ class GroupLink extends CancelListener {
   }
 }
 
+/** Notices when the deadline of a sent call has become later. */
+class DeadlineLink extends CancelListener {
+  readonly #call: PendingCall
+  readonly #extend: () => void
+  #sent: number
+
+  constructor(call: PendingCall, sent: number, extend: () => void) {
+    super()
+    this.#call = call
+    this.#sent = sent
+    this.#extend = extend
+  }
+
+  protected override onCancelled(): void {}
+
+  protected override onDeadlineMoved(): void {
+    const { deadline } = this.#call
+    if (deadline <= this.#sent) return
+    this.#sent = deadline
+    this.#extend()
+  }
+}
+
 /** Enforces one call's signals and timeout, and maps their cancel to the signal's reason or DeadlineExceeded. */
 class CallLimiter {
   readonly deadline: number
+  readonly graceMs: number | undefined
   #unsubscribe: (() => void) | undefined
   #call: PendingCall | undefined
   #timer: NodeJS.Timeout | ClockTimer | undefined
   #reason: Cancelled | undefined
   #error: unknown
 
-  constructor({ timeoutMs }: CallLimits) {
+  constructor({ timeoutMs, graceMs }: CallLimits) {
+    this.graceMs = graceMs
     this.deadline = timeoutMs === undefined ? Number.POSITIVE_INFINITY : now() + timeoutMs
   }
 

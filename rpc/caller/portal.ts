@@ -3,6 +3,7 @@ import type { ActorStats } from '../../node/actor/actor-stats.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { GreenroomError, InvalidArgument, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
+import { dependOn, trackCall, type WorkList } from '../../node/scopes/open-work.ts'
 import { filterByName } from '../../node/input/names.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions } from '../../node/input/read-options.ts'
@@ -32,10 +33,11 @@ import {
   type DrainOptions,
   type DrainOutcome,
   type Layered,
+  hasLimits,
   layerOptions,
   NO_OPTIONS,
 } from './call-options.ts'
-import { CallScope } from './call-scope.ts'
+import { type CallLimits, CallScope, isUsersCall } from './call-scope.ts'
 import { callSpan, endWithCall, traced } from '../tracing/call-span.ts'
 import { atCallSite } from '../codec/call-site.ts'
 import type { ContextFunction, Invoked, RunResult } from './call-types.ts'
@@ -44,7 +46,7 @@ import type { Target } from './target.ts'
 import type { ChannelEvents } from '../streams/channel.ts'
 import { type AnyFunction, checkFunctionId, exposedFunction, type KnownFunction } from '../functions/exposed.ts'
 import { openCall, type OpenedCall } from './open-call.ts'
-import { type CallLimits, PendingCall } from './pending-call.ts'
+import { PendingCall } from './pending-call.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
 import { type OpenedContext, openRemoteContext, type RemoteContext } from './remote-context.ts'
 import { UNSENDABLE } from '../codec/unsupported-values.ts'
@@ -60,7 +62,7 @@ import { debugHooks } from '../debug-hooks.ts'
  */
 const CANCEL_ACTOR_ACK_MS = 1_000
 
-/** Keys of the methods with which a gateway forwards calls of functions that it has not imported. */
+/** Keys of the methods with which a gateway or a service makes a call by id, as a part of its own request. */
 export const CALL_BY_ID: unique symbol = Symbol('call by id')
 export const OPEN_CONTEXT: unique symbol = Symbol('open context')
 /** Key of the method with which a service applies its signals and timeout, which it has checked. */
@@ -91,7 +93,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   readonly #target: Target
   readonly #options: Layered<CallOptions>
   readonly #result: (() => Result) | undefined
-  /** The options, if they have a signal or timeout. */
+  /** The options, if they have a signal, a timeout or a grace period. */
   readonly #limits: CallLimits | undefined
   readonly #calls: CallGroup
   readonly #restriction: Restriction | undefined
@@ -110,7 +112,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     this.#target = target
     this.#result = result
     this.#options = options
-    this.#limits = options.signals.length === 0 && options.timeoutMs === undefined ? undefined : options
+    this.#limits = hasLimits(options) ? options : undefined
     this.#calls = shared === undefined ? new CallGroup() : shared.#calls
   }
 
@@ -153,14 +155,18 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   run<F extends AnyFunction>(fn: F, ...args: Parameters<F>): RunResult<F> {
     const exposed = exposedFunction(fn)
     if (exposed.kind === 'stream') return this.stream(exposed.id, ...args) as RunResult<F>
-    const outcome = this.#call(exposed.id, args)
+    const outcome = this.#call(exposed.id, args, true)
     return (exposed.returnsValues ? outcome : withIterationError(exposed, outcome)) as RunResult<F>
   }
 
   /** Calls a function by `namespace#name`, untyped: for tools and callers that do not have the module. */
-  async call(functionId: string, ...args: unknown[]): Promise<unknown> {
-    checkFunctionId(functionId)
-    return await this.#call(functionId, args)
+  call(functionId: string, ...args: unknown[]): Promise<unknown> {
+    try {
+      checkFunctionId(functionId)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+    return this.#call(functionId, args, this.#caller.builtins.runsUserCode(functionId))
   }
 
   /** Like {@link call}, for an `async function*`. */
@@ -175,7 +181,8 @@ export class Portal<Result = unknown> implements AsyncDisposable {
       tracing === undefined || isBuiltin(functionId)
         ? open()
         : openStreamInSpan(this.#span(tracing, functionId, 'stream'), scope, open)
-    return new RemoteStream(opened, this.#target, scope, this.#calls.track(scope))
+    const stream = new RemoteStream(opened, functionId, this.#target, scope, this.#calls.track(scope))
+    return dependOn(stream, args.filter(isStream))
   }
 
   /**
@@ -189,22 +196,32 @@ export class Portal<Result = unknown> implements AsyncDisposable {
    * for await (const tick of context.stream()) console.log(context.started, tick)
    * ```
    */
-  async openContext<Send, Receive, Started, Args extends unknown[], R>(
+  openContext<Send, Receive, Started, Args extends unknown[], R>(
     fn: ContextFunction<Send, Receive, Started, Args, R>,
     ...args: Args
   ): Promise<RemoteContext<Receive, Send, Started, R>> {
-    const { id } = exposedFunction(fn as AnyFunction)
-    return (await this[OPEN_CONTEXT](id, args)) as RemoteContext<Receive, Send, Started, R>
+    try {
+      const { id } = exposedFunction(fn as AnyFunction)
+      return this[OPEN_CONTEXT](id, args) as Promise<RemoteContext<Receive, Send, Started, R>>
+    } catch (error) {
+      return Promise.reject(error)
+    }
   }
 
   [CALL_BY_ID](functionId: string, args: readonly unknown[]): Promise<unknown> {
-    return this.#call(functionId, args)
+    return this.#call(functionId, args, false)
   }
 
-  async [OPEN_CONTEXT](id: string, args: readonly unknown[]): Promise<RemoteContext> {
+  [OPEN_CONTEXT](id: string, args: readonly unknown[]): Promise<RemoteContext> {
     assertNoRetry(this.#options, 'a context')
     const sentId = this.#authorise(id, args)
     const scope = this.#open(id)
+    dependOn(scope, args.filter(isStream))
+    const opening = this.#openContext(id, sentId, args, scope)
+    return dependOn(trackCall(scope.opener.work, this.#calling(id), opening), [scope])
+  }
+
+  async #openContext(id: string, sentId: string, args: readonly unknown[], scope: CallScope): Promise<RemoteContext> {
     const end = this.#calls.track(scope)
     try {
       const open = async (): Promise<OpenedContext> =>
@@ -222,7 +239,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Returns a portal that applies a signal, timeout or retry policy to each call. Disposing either portal cancels the
+   * Returns a portal that applies a signal, timeout, grace period or retry policy to each call. Disposing either portal cancels the
    * calls of both. Signals from earlier `with` calls still apply. Any other option replaces its earlier value.
    *
    * A call rejects with the reason of the first signal that aborts, and any number of calls may share one signal. An
@@ -279,9 +296,9 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     return {
       name: this.name,
       id: this.id,
-      call: (id, args) => (id === DESCRIBE_LOAN ? portal.describe() : portal.#call(id, args)),
+      call: (id, args) => (id === DESCRIBE_LOAN ? portal.describe() : portal.#call(id, args, false)),
       stream: (id, args) => portal.stream(id, ...args),
-      openContext: (id, args) => portal[OPEN_CONTEXT](id, args),
+      openContext: async (id, args) => await portal[OPEN_CONTEXT](id, args),
     }
   }
 
@@ -408,8 +425,12 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     await this.#calls.dispose()
   }
 
-  /** The hot path: one object, one promise and no `await`. */
-  #call(functionId: string, args: readonly unknown[]): Promise<unknown> {
+  /**
+   * The hot path: one object, one promise and no `await`.
+   *
+   * @param isListed whether the nursery waits for the call
+   */
+  #call(functionId: string, args: readonly unknown[], isListed: boolean): Promise<unknown> {
     try {
       this.#calls.throwIfCancelled()
       const scope = currentScope()
@@ -419,7 +440,8 @@ export class Portal<Result = unknown> implements AsyncDisposable {
       }
       const stepwise = hasStreamOrPortal(args) || this.#restriction !== undefined || this.#options.retry !== undefined
       const lane = stepwise ? undefined : this.#caller.laneNow(this.#target)
-      if (lane === undefined) return this.#callInSteps(functionId, args)
+      const work = isListed ? scope.work : undefined
+      if (lane === undefined) return this.#callInSteps(functionId, args, work)
       const values = transferableArguments(args)
       const call = new PendingCall(this.#caller.wireId(this.#target, functionId), values, 'value', scope)
       if (tracing !== undefined && !isBuiltin(functionId)) {
@@ -428,6 +450,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
       }
       call.waitFor(lane)
       call.join(this.#calls)
+      if (work !== undefined) call.listIn(work)
       scope.link(call)
       if (this.#limits !== undefined) call.applyLimits(this.#limits)
       debugHooks?.onCall(lane.peer.id, functionId, scope, call)
@@ -457,10 +480,11 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     return callSpan(by, functionId, kind, this.#caller.self, this.#target)
   }
 
-  #callInSteps(functionId: string, args: readonly unknown[]): Promise<unknown> {
+  #callInSteps(functionId: string, args: readonly unknown[], work: WorkList | undefined): Promise<unknown> {
     const perform = (): Promise<unknown> => this.#performInSteps(functionId, args)
-    if (tracing === undefined || isBuiltin(functionId)) return perform()
-    return traced(this.#span(tracing, functionId, 'value'), perform)
+    const span = tracing === undefined || isBuiltin(functionId) ? undefined : this.#span(tracing, functionId, 'value')
+    const outcome = trackCall(work, this.#calling(functionId), span === undefined ? perform() : traced(span, perform))
+    return dependOn(outcome, args.filter(isStream))
   }
 
   /** The slow path, for streaming arguments, loans, retries and actors that may be restarting. */
@@ -489,6 +513,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   #open(functionId: string): CallScope {
     this.#calls.throwIfCancelled()
     const scope = new CallScope(currentScope(), this.#calls, this.#options, this.#calling(functionId))
+    scope.isUsers = isUsersCall(functionId, scope.opener)
     debugHooks?.onCall(this.id, functionId, scope, scope)
     return scope
   }
@@ -539,7 +564,7 @@ function withIterationError(exposed: KnownFunction, outcome: Promise<unknown>): 
     await answer
     throw new InvalidArgument(`${exposed.id} returns a value, not a stream: await the call`)
   }
-  return Object.defineProperty(answer, Symbol.asyncIterator, { value: iterate })
+  return dependOn(Object.defineProperty(answer, Symbol.asyncIterator, { value: iterate }), [outcome])
 }
 
 /** Opens a stream in a span that ends when the stream closes. */

@@ -1,18 +1,23 @@
-import { ActorDied, Cancelled, ProtocolError } from '../../node/errors/errors.ts'
+import { ActorDied, Cancelled } from '../../node/errors/errors.ts'
+import { dependOn } from '../../node/scopes/open-work.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
-import { atCallSite } from '../codec/call-site.ts'
 import type { Target } from './target.ts'
-import { channelStream, type ContextStream, endedBeforeStart } from '../streams/context.ts'
-import { cutError, StreamCut } from '../streams/stream-cut.ts'
+import { type ContextStream, endedBeforeStart } from '../streams/context.ts'
+import { cutError } from '../streams/stream-cut.ts'
+import { StreamUsage } from '../streams/stream-usage.ts'
+import type { CallScope } from './call-scope.ts'
+import { HeldContext, type StartedCall } from './held-context.ts'
 import { awaitOutcome } from './pending-call.ts'
 import { type CallOpener, openCall, type OpenedCall } from './open-call.ts'
-import type { ExplainingScope } from './remote-stream.ts'
 
 /**
  * The caller's side of a context.
  *
- * Disposing it cancels the remote function and waits a bounded time for it to end. Disposal throws the function's error
- * unless `result()` or the stream has already thrown it.
+ * Disposing it cancels the remote function and waits for it to end, for `graceMs` at most. Disposal throws the
+ * function's error unless `run()`, `result()` or the stream has already thrown it. An error that none of these has
+ * thrown within a second is logged.
+ *
+ * The nursery in which it was opened disposes of it, unless its body returns the context or somebody is waiting for it.
  */
 export interface RemoteContext<
   Send = unknown,
@@ -25,6 +30,20 @@ export interface RemoteContext<
   stream(): ContextStream<Send, Receive>
   /** The function's value or error, the same each time. */
   result(): Promise<Result>
+  /**
+   * Runs a function that needs the context, in a scope that is cancelled when the remote function fails or its actor
+   * dies. If the remote function returns, the body goes on. A page has no scopes, so use the body's `signal` there.
+   *
+   * @returns the body's value
+   * @throws the remote function's error, or `ActorDied`, if that came before the body had ended
+   * @throws the body's own error
+   * @example
+   * ```ts
+   * await using seat = await portal.openContext(ticker, 3)
+   * await seat.run(() => sleep(1_000))
+   * ```
+   */
+  run<T>(body: (signal: AbortSignal) => T | Promise<T>): Promise<T>
 }
 
 /** A context and its underlying call. */
@@ -41,8 +60,51 @@ export async function openRemoteContext(
   target: Target,
   functionId: string,
   args: readonly unknown[],
-  scope: ExplainingScope,
+  scope: CallScope,
 ): Promise<OpenedContext> {
+  let held: HeldContext | undefined
+  const starting = startContext(caller, target, functionId, args, scope)
+  // Its scope stands for the context, which does not exist yet.
+  const usage = new StreamUsage(scope, `the context of ${functionId} in ${target.name}`, scope, async () => {
+    await held?.dispose()
+  })
+  usage.waiting += 1
+  scope.opener.work?.add(usage)
+  try {
+    const { started, call } = await starting
+    held = new HeldContext(call, usage)
+    const settled = (): void => {}
+    return {
+      context: dependOn(viewOf(held, started), [scope]),
+      ended: call.result.then(settled, settled),
+      opened: call,
+    }
+  } catch (error) {
+    usage.unlink()
+    throw error
+  } finally {
+    usage.waiting -= 1
+  }
+}
+
+/** Its methods also work when they are taken off the object. */
+function viewOf(held: HeldContext, started: unknown): RemoteContext {
+  return {
+    started,
+    stream: () => held.stream(),
+    result: async () => await held.result(),
+    run: async (body) => await held.run(body),
+    [Symbol.asyncDispose]: async () => await held.dispose(),
+  }
+}
+
+async function startContext(
+  caller: CallOpener,
+  target: Target,
+  functionId: string,
+  args: readonly unknown[],
+  scope: CallScope,
+): Promise<{ readonly started: unknown; readonly call: StartedCall }> {
   const started = Promise.withResolvers<unknown>()
   // Awaited later, or never if the call fails to start.
   started.promise.catch(() => {})
@@ -80,45 +142,6 @@ export async function openRemoteContext(
       channel.abort(error)
     },
   )
-  let reported: unknown
-  const reportResult = async (): Promise<unknown> => {
-    try {
-      return await result
-    } catch (error) {
-      reported = error
-      throw error
-    }
-  }
-  /** The outcome of the call, when there is one, explains a broken stream better than the stream can. */
-  const explain = async (error: unknown): Promise<unknown> => {
-    if (error instanceof ProtocolError) await reportResult()
-    reported = error
-    return error instanceof StreamCut ? cutError(target, error) : error
-  }
   const value = await started.promise
-  const context: RemoteContext = {
-    started: value,
-    stream: () => channelStream(channel, explain),
-    result: async () => {
-      try {
-        return await reportResult()
-      } catch (error) {
-        throw atCallSite(error)
-      }
-    },
-    async [Symbol.asyncDispose]() {
-      const left = new Cancelled('the caller', 'it left the context')
-      call.cancel(left)
-      try {
-        await result
-      } catch (error) {
-        // A cancelled scope reports its own cancel.
-        if (error !== left && error !== reported && !scope.cancelled) throw atCallSite(error)
-      } finally {
-        channel.close()
-      }
-    },
-  }
-  const settled = (): void => {}
-  return { context, ended: result.then(settled, settled), opened: { call, channel } }
+  return { started: value, call: { call, channel, target, scope, result } }
 }

@@ -1,24 +1,26 @@
-import { type CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { isOwnFailure, logLostError } from '../../node/actor/lost-errors.ts'
+import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied, type ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
 import { atCallSite } from '../codec/call-site.ts'
 import { isTooLarge } from '../codec/heap-budget.ts'
 import { type FanOut, fanOut, type SubscribeOptions, type Subscription } from '../streams/fan-out.ts'
-import type { Channel } from '../streams/channel.ts'
 import { addObservableInterop } from '../streams/observable.ts'
 import { cutError } from '../streams/stream-cut.ts'
+import { StreamUsage } from '../streams/stream-usage.ts'
+import type { CallScope } from './call-scope.ts'
 import type { OpenedCall } from './open-call.ts'
 
-/** A call's scope. `explain` maps a cancel caused by a signal or timeout to the error that the caller expects. */
-export interface ExplainingScope extends CancelScope {
-  explain(error: unknown): unknown
-}
+const DONE = { done: true, value: undefined } as const
 
 /**
  * The values of an `async function*` that runs in another actor.
  *
  * Leaving the loop early (`break`, `return()`, disposal) cancels the remote generator and waits for its `finally`
- * blocks, within a bound. The producer runs ahead of the consumer by one window at most.
+ * blocks, for `graceMs` at most. The producer runs ahead of the consumer by one window at most.
+ *
+ * The nursery in which the stream was opened closes it, unless its body returns the stream or somebody is reading it.
+ * An iterator that was taken with `[Symbol.asyncIterator]()` counts as a loop that is reading.
  *
  * The window grows to what the consumer reads in a few round trips, and shrinks when the consumer slows down. Over a
  * unix socket it stays within 1,024 items and 1 MiB.
@@ -37,10 +39,11 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
     addObservableInterop(this.prototype)
   }
 
-  readonly #opened: Promise<OpenedCall>
+  readonly #opening: Promise<OpenedCall>
   readonly #producer: ActorRef
-  readonly #explain: (error: unknown) => unknown
-  #channel: Channel | undefined
+  readonly #scope: CallScope
+  readonly #usage: StreamUsage
+  #opened: OpenedCall | undefined
   #stopping: Promise<void> | undefined
   #cancelled: Cancelled | undefined
   /** The cancel reason if the consumer left early, which is not a failure. */
@@ -48,78 +51,139 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
   /** The same reason, if the consumer left through `return()`. */
   #returned: Cancelled | undefined
   #ended = false
+  /** Whether somebody gets the producer's error from {@link finished}. */
+  #isFollowed = false
   #shared: FanOut<T> | undefined
 
   /**
    * @param scope cancels the stream and maps its errors
    * @param onEnd called once, when the call has ended
    */
-  constructor(opened: Promise<OpenedCall>, producer: ActorRef, scope: ExplainingScope, onEnd: () => void) {
-    this.#opened = opened
+  constructor(
+    opening: Promise<OpenedCall>,
+    functionId: string,
+    producer: ActorRef,
+    scope: CallScope,
+    onEnd: () => void,
+  ) {
+    this.#opening = opening
     this.#producer = producer
-    this.#explain = (error) => scope.explain(error)
+    this.#scope = scope
+    const what = `the stream of ${functionId} in ${producer.name}`
+    this.#usage = new StreamUsage(this, what, scope, async () => await this.return())
+    if (scope.isUsers) scope.opener.work?.add(this.#usage)
     const unlink = scope.onCancel((reason) => {
-      this.#cancelled = reason
-      this.cancel(reason).catch(() => {})
+      this.cancel(reason).catch((error: unknown) => {
+        if (this.#usage.waiting === 0 && !this.#isFollowed) this.#logFailure(error)
+      })
     })
-    void opened
+    void opening
       .then(({ call }) => call.outcome)
-      .catch(() => {})
+      // A failed stream stays in its nursery until somebody has seen the error.
+      .then(
+        () => this.#usage.unlink(),
+        () => {},
+      )
       .then(() => {
         unlink()
         onEnd()
       })
   }
 
+  /**
+   * Returns the next item. A cancel point. Cancelling the read leaves the stream open and loses no item, unless a loop
+   * is making the read, or the scope that has opened the stream is cancelled too.
+   *
+   * @throws GreenroomError `STREAM_CLOSED` after a loop over the stream was cancelled, or its nursery has closed it
+   * @example
+   * ```ts
+   * const stream = portal.run(count, 10)
+   * const { cancelled, value } = await moveOnAfter(15_000, () => stream.next())
+   * ```
+   */
   next(): Promise<IteratorResult<T, undefined>> {
     // Fast path: a queued item needs no extra promises. Nearly all items take this path.
-    const item = this.#ended || this.#cancelled !== undefined ? undefined : this.#channel?.takeQueued()
+    const item = this.#ended ? undefined : this.#opened?.channel.takeQueued()
     return item === undefined ? this.#nextLater() : Promise.resolve(item as IteratorResult<T, undefined>)
   }
 
   async #nextLater(): Promise<IteratorResult<T, undefined>> {
+    this.#usage.waiting += 1
     try {
       return await this.#next()
     } catch (error) {
-      throw atCallSite(this.#explain(error))
+      throw atCallSite(this.#scope.explain(error))
+    } finally {
+      this.#usage.waiting -= 1
     }
   }
 
   async #next(): Promise<IteratorResult<T, undefined>> {
     if (this.#cancelled !== undefined) return await this.#throwAfterStop(this.#cancelled)
-    if (this.#ended) return { done: true, value: undefined }
-    const { call, channel } = await this.#opened
-    this.#channel = channel
-    let result: IteratorResult<unknown, undefined>
+    this.#usage.assertOpen()
+    if (this.#ended) return DONE
+    const reader = currentScope()
     try {
-      const taken = channel.next()
-      result = taken instanceof Promise ? await taken : taken
+      this.#opened ??= await untilCancelled(reader, this.#opening)
+      const taken = this.#opened.channel.next()
+      const result = taken instanceof Promise ? await taken : taken
+      if (!result.done) return result as IteratorResult<T, undefined>
+      await untilCancelled(reader, Promise.allSettled([this.#opened.call.outcome]))
     } catch (error) {
-      if (this.#cancelled !== undefined) return await this.#throwAfterStop(this.#cancelled)
-      // Another reader called `return()`. Finish as a local generator would.
-      if (this.#returned !== undefined && error === this.#returned) return { done: true, value: undefined }
-      if (error instanceof Cancelled) return await this.#leave(error)
-      return await this.#throwCut(call, error)
+      return await this.#onReadError(error, reader)
     }
-    if (!result.done) return result as IteratorResult<T, undefined>
-    this.#ended = true
-    await call.outcome
-    return result
+    return await this.#finish(this.#opened.call)
   }
 
-  /** Ends the stream when only its reader is cancelled, as an error thrown inside a local generator would. */
+  /** The items have ended. The call's outcome says whether they were all. */
+  async #finish(call: RunningCall): Promise<IteratorResult<T, undefined>> {
+    if (this.#cancelled !== undefined) return await this.#throwAfterStop(this.#cancelled)
+    if (this.#returned !== undefined) return DONE
+    this.#ended = true
+    this.#usage.unlink()
+    await call.outcome
+    return DONE
+  }
+
+  async #onReadError(error: unknown, reader: CancelScope): Promise<IteratorResult<T, undefined>> {
+    if (this.#cancelled !== undefined) return await this.#throwAfterStop(this.#cancelled)
+    // Another reader called `return()`. Finish as a local generator would.
+    if (this.#returned !== undefined && error === this.#returned) return DONE
+    if (error instanceof Cancelled) {
+      if (error !== reader.reason || this.#usage.isLoop) return await this.#leave(error)
+      // A loop that catches the cancel must not starve the event loop.
+      await reader.finalCheckpoint()
+    }
+    this.#usage.unlink()
+    if (this.#opened === undefined) throw error
+    return await this.#throwCut(this.#opened.call, error)
+  }
+
+  /** Closes the stream of a cancelled loop. */
   async #leave(reason: Cancelled): Promise<never> {
     this.#left ??= reason
+    this.#usage.onLoopCancelled(reason)
     return await this.#throwAfterStop(reason)
   }
 
+  /** Cancels the producer and waits a bounded time for it to stop. Rejects if it has failed, or its clean-up throws. */
   async return(): Promise<IteratorResult<T, undefined>> {
-    if (!this.#ended) {
-      this.#left ??= new Cancelled('the consumer', 'it left the stream')
-      this.#returned = this.#left
-      await this.cancel(this.#left)
+    if (this.#ended) {
+      // The code that has stopped the stream reports the error.
+      await this.#stopping?.catch(() => {})
+      return DONE
     }
-    return { done: true, value: undefined }
+    this.#usage.onReturn()
+    this.#left ??= new Cancelled('the consumer', 'it left the stream')
+    this.#returned = this.#left
+    try {
+      await this.#stopOnce(this.#left)
+    } catch (error) {
+      // JavaScript drops this error if the body of the loop has thrown.
+      if (this.#usage.isLoop) this.#logFailure(error)
+      throw error
+    }
+    return DONE
   }
 
   /**
@@ -136,10 +200,12 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
   subscribe(options?: SubscribeOptions): Subscription<T> {
     // The fan-out must outlive the first subscriber's scope.
     this.#shared ??= outsideScopes(() => fanOut(this))
+    this.#usage.isLoop = true
     return this.#shared.subscribe(options)
   }
 
   [Symbol.asyncIterator](): this {
+    this.#usage.isLoop = true
     return this
   }
 
@@ -149,23 +215,42 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
 
   /** Resolves when the remote generator and its `finally` blocks have ended. Rejects if the generator fails. */
   async finished(): Promise<void> {
+    this.#isFollowed = true
+    this.#usage.waiting += 1
     try {
-      const { call } = await this.#opened
+      const { call } = await this.#opening
       await call.outcome
     } catch (error) {
-      if (error !== this.#left) throw atCallSite(this.#explain(error))
+      if (error !== this.#left) throw atCallSite(this.#scope.explain(error))
+    } finally {
+      this.#usage.waiting -= 1
+      this.#usage.unlink()
     }
   }
 
-  /** Cancels the producer and waits a bounded time for it to stop. Rejects if its clean-up throws. */
+  /**
+   * Cancels the producer and waits a bounded time for it to stop. Later reads throw the reason. Rejects if the
+   * producer's clean-up throws.
+   */
   async cancel(reason: Cancelled): Promise<void> {
+    if (!this.#ended) this.#cancelled = reason
+    await this.#stopOnce(reason)
+  }
+
+  async #stopOnce(reason: Cancelled): Promise<void> {
     this.#ended = true
-    this.#stopping ??= this.#stop(reason)
+    this.#usage.isEnding = true
+    this.#stopping ??= this.#stop(reason).finally(() => this.#usage.unlink())
     await this.#stopping
   }
 
+  #logFailure(error: unknown): void {
+    if (this.#scope.isUsers && isOwnFailure(error))
+      logLostError(`${this.#usage.what} has failed while it was closed`, error, this.#scope.opener)
+  }
+
   async #stop(reason: Cancelled): Promise<void> {
-    const opened = await this.#opened.catch(() => undefined)
+    const opened = await this.#opening.catch(() => undefined)
     if (opened === undefined) return
     opened.call.cancel(reason)
     try {
@@ -180,7 +265,7 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
   }
 
   async #throwAfterStop(reason: Cancelled): Promise<never> {
-    await this.cancel(reason)
+    await this.#stopOnce(reason)
     throw reason
   }
 

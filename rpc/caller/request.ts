@@ -6,7 +6,7 @@ import type { FrameStream } from '../wire/frame-stream.ts'
 import { encodeAhead, isLarge, laneLimit, sendCall } from '../wire/lane-frames.ts'
 import { encodeArguments, isTooLargeForLane } from '../streams/large-values.ts'
 import type { PendingCall } from './pending-call.ts'
-import { CALL } from '../wire/protocol.ts'
+import { CALL, CANCEL } from '../wire/protocol.ts'
 import { isPlain, MAX_VALUE_DEPTH, transferable } from '../codec/transferable.ts'
 import type { ValueGraph } from '../codec/encode-graph.ts'
 
@@ -32,7 +32,9 @@ export function copyArguments(args: readonly unknown[]): unknown[] {
 export function sendRequest(frames: FrameStream, id: number, call: PendingCall): Uint8Array | undefined {
   const { functionId, args, kind, streams, trace } = call
   const sentId = withUser(functionId, call.scope)
-  const timeoutMs = remaining(call.deadline)
+  const { deadline } = call
+  const timeoutMs = remaining(deadline)
+  if (timeoutMs > 0) call.followDeadline(deadline)
   const limit = laneLimit(frames)
   const encoded = encodeAhead(args, limit)
   if (!isLarge(encoded, limit)) {
@@ -47,6 +49,11 @@ export function sendRequest(frames: FrameStream, id: number, call: PendingCall):
   const rest = trace === undefined ? [] : [trace]
   frames.send([CALL, id, sentId, null, timeoutMs, kind, streams ?? [], ...rest])
   return large
+}
+
+/** Replaces the deadline of a call that was sent. */
+export function sendExtension(frames: FrameStream, { id, deadline }: PendingCall): void {
+  frames.sendControl([CANCEL, 0, '', '', null, id, remaining(deadline)])
 }
 
 /** Whole milliseconds until the deadline, at least 1. Returns 0 for no deadline. */

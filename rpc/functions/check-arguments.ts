@@ -47,14 +47,20 @@ export function checkArguments(
 }
 
 function invalidArgument(functionId: string, index: number, found: readonly SchemaIssue[]): InvalidArgument {
+  const { issues, text } = describeIssues(found)
+  const error = new InvalidArgument(`argument ${index + 1} of ${functionId} is invalid${text}`)
+  return aboutRequest(Object.assign(error, { argument: index + 1, issues }))
+}
+
+/** Returns the issues within their bounds, and the first one as the end of a message. */
+export function describeIssues(found: readonly SchemaIssue[]): { issues: SchemaIssue[]; text: string } {
   const issues = Array.from(found.slice(0, MAX_SCHEMA_ISSUES), ({ message, path = [] }) => ({
     message: message.slice(0, MAX_ISSUE_TEXT),
     path: Array.from(path, (step) => keyOf(typeof step === 'object' ? step.key : step)),
   }))
   const { message, path } = issues[0] ?? { message: 'its schema has refused it', path: [] }
   const where = path.length === 0 ? '' : ` at ${showGiven(path.join('.'))}`
-  const error = new InvalidArgument(`argument ${index + 1} of ${functionId} is invalid${where}: ${message}`)
-  return aboutRequest(Object.assign(error, { argument: index + 1, issues }))
+  return { issues, text: `${where}: ${message}` }
 }
 
 function keyOf(key: PropertyKey): string | number {

@@ -2,7 +2,7 @@ import { inspect, types } from 'node:util'
 import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
 import { keepsServedCopy, logReplacement, noteCopy } from './module-copies.ts'
 import { readSchemas, withSchemas } from './module-schemas.ts'
-import type { SchemasOf } from './standard-schema.ts'
+import type { StandardSchema } from './standard-schema.ts'
 import { packagePath } from './package-path.ts'
 import { correctMainFlag } from '../../node/system/node-compat.ts'
 import { showGiven } from '../../node/input/read-options.ts'
@@ -54,9 +54,30 @@ export interface ExposeOptions<Functions> {
    *
    * - Each argument needs its schema, so take a list instead of a rest parameter.
    * - Callers are typed by the function's parameters. A schema that transforms must accept those types too.
+   * - For an argument that is a stream, write `{ items: z.number() }`. Each item is checked when the function reads it.
+   *   The read of an invalid one throws that error, with `item`, which counts from 1.
    */
-  readonly args?: { readonly [Name in keyof Functions]?: SchemasOf<SentArguments<Functions[Name]>> | undefined }
+  readonly args?: { readonly [Name in keyof Functions]?: ArgumentSchemas<SentArguments<Functions[Name]>> | undefined }
+  /**
+   * For each function that takes a `Context`, the schema of the messages that it receives, as in `{ chat: z.string() }`.
+   * They are checked as the items of a stream argument are. Default: no check.
+   */
+  readonly messages?: { readonly [Name in keyof Functions]?: StandardSchema<Received<Functions[Name]>> | undefined }
 }
+
+/** A schema for each parameter, or for the items of a stream. */
+type ArgumentSchemas<Args extends readonly unknown[]> = unknown[] extends Args
+  ? // oxlint-disable-next-line typescript/no-explicit-any
+    any
+  : { readonly [Index in keyof Args]: StandardSchema<Args[Index]> | ItemsSchema<Args[Index]> }
+
+type ItemsSchema<Arg> = Arg extends AsyncIterable<infer Item> ? { readonly items: StandardSchema<Item> } : never
+
+type Received<Fn> = Fn extends (context: infer Given, ...args: never[]) => unknown
+  ? Given extends { stream(): AsyncIterable<infer Message> }
+    ? Message
+    : never
+  : never
 
 type SentArguments<Fn> = Fn extends (...args: infer Args) => unknown
   ? Args extends [{ started(value: never): void }, ...infer Rest]
@@ -125,7 +146,7 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
     throw new InvalidArgument(
       `${url} and ${known.module.url} both expose '${namespace}': give one of them a namespace of its own`,
     )
-  const schemas = readSchemas(functions, options)
+  const schemas = readSchemas(namespace, functions, options)
   const module = { namespace, url: known?.module.url ?? url }
   const exposed = known?.functions ?? new Map<string, KnownFunction>()
   const entries = new Map<string, KnownFunction>()

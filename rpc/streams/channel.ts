@@ -122,6 +122,10 @@ export class Channel implements CountedStream {
     return this.#sender.credit
   }
 
+  get hasEndedSending(): boolean {
+    return this.#sendEnded
+  }
+
   get queued(): number {
     return this.#receiver.queued
   }

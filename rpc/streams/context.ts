@@ -1,8 +1,9 @@
-import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument, ProtocolError } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { atCallSite } from '../codec/call-site.ts'
 import { servedContexts } from '../functions/module-schemas.ts'
 import type { Channel } from './channel.ts'
+import { closedError } from './stream-usage.ts'
 
 /** A context's two-way stream. Each side iterates over the values that the other sends. */
 export interface ContextStream<Send, Receive> extends AsyncIterable<Receive, undefined> {
@@ -11,6 +12,7 @@ export interface ContextStream<Send, Receive> extends AsyncIterable<Receive, und
    * arrive in order.
    *
    * @throws InvalidArgument after `end()`, or if the value cannot be sent
+   * @throws GreenroomError `STREAM_CLOSED` after the function has returned, or else the function's error
    */
   send(value: Send): Promise<void>
   /** Ends this side's sending. It can still receive. */
@@ -52,7 +54,10 @@ export function calleeContext(channel: Channel): Context {
     },
     stream: () => {
       if (!begun) begin(undefined)
-      return channelStream(channel)
+      return channelStream(channel, async (error, isSend) => {
+        const isLate = isSend && error instanceof ProtocolError && channel.hasEndedSending
+        return await Promise.resolve(isLate ? functionEndedError('this context') : error)
+      })
     },
   }
   servedContexts.add(context)
@@ -66,13 +71,13 @@ export function calleeContext(channel: Channel): Context {
  */
 export function channelStream<Send, Receive>(
   channel: Channel,
-  explain: (error: unknown) => Promise<unknown> = async (error) => await Promise.resolve(error),
+  explain: (error: unknown, isSend: boolean) => Promise<unknown>,
 ): ContextStream<Send, Receive> {
   const take = async (): Promise<IteratorResult<unknown, undefined>> => {
     try {
       return await channel.next()
     } catch (error) {
-      throw atCallSite(await explain(error))
+      throw atCallSite(await explain(error, false))
     }
   }
   return {
@@ -80,7 +85,7 @@ export function channelStream<Send, Receive>(
       try {
         await channel.send(value)
       } catch (error) {
-        throw atCallSite(await explain(error))
+        throw atCallSite(await explain(error, true))
       }
     },
     end: () => channel.end(),
@@ -93,6 +98,11 @@ export function channelStream<Send, Receive>(
       },
     }),
   }
+}
+
+/** A message was sent after a context's function had returned. */
+export function functionEndedError(context: string): GreenroomError {
+  return closedError(context, 'its function has returned, so nobody would receive the message: open another context')
 }
 
 /** A context's function returned before it called `started()`. */

@@ -1,5 +1,6 @@
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { dependOn } from '../../node/scopes/open-work.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { Cancelled, InvalidArgument, Lagged, LimitExceeded } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
@@ -84,7 +85,7 @@ export function fanOut<T>(source: AsyncIterable<T>, options: FanOutOptions = {})
   const { buffer = FAN_OUT_BUFFER } = readOptions('fanOut', options, FAN_OUT_OPTIONS)
   if (typeof (source as Partial<AsyncIterable<T>> | undefined)?.[Symbol.asyncIterator] !== 'function')
     throw new InvalidArgument(`fanOut takes an async iterable, got ${showGiven(source)}`)
-  return new BufferedFanOut(source, buffer)
+  return dependOn(new BufferedFanOut(source, buffer), [source])
 }
 
 interface Slot<T> {
@@ -152,7 +153,7 @@ class BufferedFanOut<T> implements FanOut<T> {
     )
     this.#subscribers.add(subscriber)
     if (subscriber.holdsUp) this.#holders += 1
-    return subscriber
+    return dependOn(subscriber, [this])
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -198,7 +199,7 @@ class BufferedFanOut<T> implements FanOut<T> {
         else if (!isCancellationError(error, this.#scope.reason)) this.#cleanUp = { error }
       } finally {
         this.#reading = undefined
-        if (this.#stopping === undefined && this.#ending !== undefined) this.#scope.close()
+        if (this.#stopping === undefined && this.#ending !== undefined) this.#scope.end()
       }
     })
   }
@@ -259,7 +260,7 @@ class BufferedFanOut<T> implements FanOut<T> {
     } catch (error) {
       if (!isCancellationError(error, reason)) throw error
     } finally {
-      this.#scope.close()
+      this.#scope.end()
     }
     if (this.#cleanUp !== undefined) throw this.#cleanUp.error
   }

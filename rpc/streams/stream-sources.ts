@@ -154,10 +154,9 @@ class SharedSource {
     if (this.#cleanUpFailure !== undefined) throw this.#cleanUpFailure.error
   }
 
-  /** The source gets the latest deadline and the longest `ackMs` of its readers. */
-  #admit({ deadline, ackMs }: CancelScope): void {
+  /** The source gets the longest `ackMs` of its readers. It has no deadline, because the last reader cancels it. */
+  #admit({ ackMs }: CancelScope): void {
     this.#readers += 1
-    this.scope.deadline = this.#readers === 1 ? deadline : Math.max(deadline, this.scope.deadline)
     if (ackMs !== undefined) this.scope.ackMs = Math.max(ackMs, this.scope.ackMs ?? 0)
   }
 }

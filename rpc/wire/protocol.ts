@@ -21,6 +21,8 @@ export const KINSHIP_BACK = 20
 export const REFUSAL = 19
 /** Travels as a FAILURE of id 0. Released builds ignore that, but abort a lane for a type that they do not know. */
 export const STOPPING = 'stopping'
+/** Travels as a CANCEL of id 0, for the same reason. */
+export const EXTEND = 'extend'
 
 /** Frame types of a call's own stream. */
 export const HELLO = 1
@@ -93,6 +95,7 @@ export type LaneRequest =
       readonly why: string
       readonly cause?: string | undefined
     }
+  | { readonly type: typeof EXTEND; readonly id: number; readonly timeoutMs: number }
   | { readonly type: typeof CANCEL_ACTOR; readonly id: number; readonly by: string; readonly why: string }
   | { readonly type: typeof DESCRIBE | typeof STATS; readonly id: number }
   | { readonly type: typeof KINSHIP; readonly id: number; readonly proof: unknown; readonly grants: unknown }
@@ -143,6 +146,7 @@ export function parseRequest(frame: unknown): LaneRequest {
       return { type, id, functionId: a, args: b, timeoutMs: c, kind, streams, trace: f }
     }
     case CANCEL:
+      if (id === 0 && isCount(d) && isCount(e)) return { type: EXTEND, id: d, timeoutMs: e }
       return { type, id, by: readText(a), why: readText(b), cause: readCause(c) }
     case CANCEL_ACTOR:
       return { type, id, by: readText(a), why: readText(b) }

@@ -12,6 +12,8 @@ const PLAIN_FORMS = new Map<string, (...args: string[]) => string>([
   ['ModuleMeta', () => '{ url: string }'],
   ['ListedFunction', (self, _listed, args, result) => `(self: ${self}, ...args: ${args}) => ${result}`],
   ['SchemasOf', () => 'StandardSchema[]'],
+  ['ArgumentSchemas', () => '(StandardSchema | { items: StandardSchema })[]'],
+  ['Received', () => 'unknown'],
   ['SignalValue', (signals, name) => `${signals}[${name}]`],
 ])
 

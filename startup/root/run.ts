@@ -1,3 +1,4 @@
+import { noteBlockEnd } from '../../node/scopes/block-ends.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, InvalidArgument } from '../../node/errors/errors.ts'
@@ -75,6 +76,7 @@ export async function runChecked<T>(main: () => T | Promise<T>, options: RunOpti
       throw thrown
     } finally {
       signals.isMainRunning = false
+      noteBlockEnd(scope, thrown)
       unwatch()
       unlink()
     }

@@ -131,7 +131,7 @@ async function stopRuntime(
   const { options, scope, discovery, rpc } = runtime
   const begun = runningTime() - heldMs(SHUTDOWN)
   scope.cancel(why)
-  // A nursery that outlived its call has lost its link to this scope. A shielded one has another top.
+  // A nursery that outlived a timer of an entity has lost its link to this scope. A shielded one has another top.
   for (const nursery of nurseries.keys()) if (nursery.scope.top === scope) nursery.scope.cancel(scope.reason)
   await cancels.audited
   discovery.leave()

@@ -10,6 +10,8 @@ export function areaLog(): Console {
   return console
 }
 
+export const SLOW_CODE = '[SLOW]'
+
 export function logProgress(): void {}
 
 export function describeSource(): object {

@@ -33,7 +33,7 @@ test('a watcher gets every change in order, pushed before or while it waits', as
   await changes.return(undefined as never)
 })
 
-test('a watcher that leaves, or whose scope is cancelled, is unsubscribed', async () => {
+test('a watcher that leaves, or whose loop is cancelled, is unsubscribed', async () => {
   const left = source<number>()
   const waiting = left.changes.next()
   left.push(1)
@@ -45,7 +45,7 @@ test('a watcher that leaves, or whose scope is cancelled, is unsubscribed', asyn
   const cut = source<number>()
   let reason: unknown
   await moveOnAfter(1, async () => {
-    await cut.changes.next().catch((error: unknown) => {
+    await Array.fromAsync(cut.changes).catch((error: unknown) => {
       reason = error
       throw error
     })

@@ -26,7 +26,7 @@ test('everything that takes options refuses an unknown option, and a wrong type 
         ['on: use id, where or name', () => nursery.startActor('one', { on: placed() })],
         ['runInActor: use name, on', () => nursery.runInActor({ name: 'one', ...(typo as object) }, hi)],
         ['start: use restart', () => nursery.start(() => 1, typo)],
-        ['portal.with: use signal, timeoutMs or retry', () => portal.with(typo)],
+        ['portal.with: use signal, timeoutMs, retry or graceMs', () => portal.with(typo)],
         ['portal.cancelActor: use reason', () => portal.cancelActor(typo)],
         ['fanOut: use buffer', () => greenroom.fanOut((async function* () {})(), typo)],
         ['subscribe: use onLag', () => greenroom.fanOut((async function* () {})()).subscribe(typo)],

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { currentSignal } from '../../../node/scopes/cancel-scope.ts'
 import { cancelScope, failAfter, moveOnAfter, shield, sleep } from '../../../node/scopes/timeouts.ts'
 import { namedWaits } from '../../../node/scopes/waits.ts'
+import { eventually } from '../../support/eventually.ts'
 
 /** Entries, and exits, of scopes in one test. */
 const SCOPES = 100_000
@@ -48,11 +49,12 @@ test('100,000 sequential scopes leak no heap, timers or listeners', async () => 
           currentSignal().addEventListener('abort', () => {})
         })
     }
-    await enter(SCOPES / 10)
+    await enter(SCOPES / 100)
     const before = { heap: heapAfterGc(), timers: timers() }
     await enter(SCOPES)
-    expect(heapAfterGc() - before.heap).toBeLessThan(SLACK)
     expect(timers()).toBe(before.timers)
+    // The weak links to their signals go in a later turn than the signals.
+    await eventually('the heap has shrunk', () => heapAfterGc() - before.heap < SLACK)
     expect(getEventListeners(signal, 'abort')).toEqual([])
   })
   expect(heard).toEqual([])

@@ -77,7 +77,9 @@ function typesKnownTo(parse: (frame: unknown) => unknown): number[] {
 test('every frame type has a right, or belongs to a call that was checked', () => {
   const { RESULT, FAILURE, LARGE_OUTCOME, REFUSAL, KINSHIP_BACK } = protocol
   const { HELLO, ITEM, CREDIT, END, STARTED, PIECE, BROKEN, ITEMS, PING, PONG, RECLAIM, RETURN } = protocol
-  expect(typesKnownTo(protocol.parseRequest)).toEqual([protocol.CALL, ...Object.keys(FRAME_NEEDS).map(Number)])
+  // EXTEND travels as a CANCEL.
+  const needing = Object.keys(FRAME_NEEDS).filter((type) => type !== protocol.EXTEND)
+  expect(typesKnownTo(protocol.parseRequest)).toEqual([protocol.CALL, ...needing.map(Number)])
   expect(typesKnownTo(protocol.parseReply)).toEqual([RESULT, FAILURE, LARGE_OUTCOME, REFUSAL, KINSHIP_BACK])
   expect(typesKnownTo(protocol.parseStreamFrame)).toEqual([
     HELLO,

@@ -129,7 +129,7 @@ test('the shielded clean-up of a context has run when it is left', async () => {
   expect(done()).toBe(true)
 })
 
-test('a deadline shrinks from actor to actor along a stream, and stops all of them', async () => {
+test('a deadline stops all actors along a stream, although only the caller knows it', async () => {
   ways.set('c', b.portalTo(c))
   ways.set('a', c.portalTo(a))
   const lefts: number[][] = []
@@ -140,11 +140,6 @@ test('a deadline shrinks from actor to actor along a stream, and stops all of th
     }),
   )
   expect(cancelled).toBe(true)
-  expect(lefts.length).toBeGreaterThan(0)
-  for (const left of lefts) {
-    expect(left).toHaveLength(3)
-    for (const ms of left) expect(ms).toBeLessThanOrEqual(1_001)
-  }
-  expect(lefts.at(-1)![2]!).toBeLessThan(lefts[0]![2]!)
+  expect(lefts[0]).toEqual([Infinity, Infinity, Infinity])
   await eventually('all have stopped', () => heard.filter((line) => line.startsWith('stopped')).length === 3)
 })

@@ -15,7 +15,7 @@ function failing(items: number[], ofRead: Error, ofCall = ofRead): RemoteStream<
 test('a deferred stream skips a refused attempt, yields the items before a failure, and throws it once', async () => {
   const refusal = new ActorDied({ name: 'first', id: '1' }, 'it is gone', { mayHaveRun: false })
   const failure = new Error('the producer failed')
-  const stream = new DeferredStream<number>((attempt) => ({
+  const stream = new DeferredStream<number>('the stream', (attempt) => ({
     outcome: attempt(failing([], refusal)).catch(() => attempt(failing([1], failure))),
     cancel: () => {},
   }))
@@ -31,7 +31,7 @@ test.each([
   ['the timeout that cancelled it', cancel, late, late],
   ['the cut that cancelled its call', cut, cancel, cut],
 ])('a deferred stream throws %s', async (_, ofRead, ofCall, expected) => {
-  const stream = new DeferredStream<number>((attempt) => ({
+  const stream = new DeferredStream<number>('the stream', (attempt) => ({
     outcome: attempt(failing([], ofRead, ofCall)),
     cancel: () => {},
   }))
@@ -40,7 +40,7 @@ test.each([
 
 test('a cancelled reader ends a deferred stream that has no actor yet, which is no failure', async () => {
   const { promise: outcome, reject } = Promise.withResolvers()
-  const stream = new DeferredStream(() => ({ outcome, cancel: reject }))
+  const stream = new DeferredStream('the stream', () => ({ outcome, cancel: reject }))
   const { cancelled } = await cancelScope(async (scope) => {
     const reading = stream.next()
     scope.cancel('the reader has gone')

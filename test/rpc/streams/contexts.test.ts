@@ -194,7 +194,7 @@ describe('after the end', () => {
     await using context = await a.portalTo(b).openContext(startedThenDone)
     await context.result()
     const sending = (async () => await (context.stream() as { send(value: unknown): Promise<void> }).send(1))()
-    await expect(sending).rejects.toThrow(/ended|left/)
+    await expect(sending).rejects.toMatchObject({ code: 'STREAM_CLOSED' })
   })
 
   test('sending after end() is an error', async () => {

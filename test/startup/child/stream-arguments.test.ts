@@ -36,7 +36,7 @@ test('cancelling the reader of a one-shot ends the stream and the actor', async 
       for await (const _ of portal.result()) if (++read === 3) scope.cancel()
     })
     expect([cancelled, read]).toEqual([true, 3])
-    expect(await portal.result().next()).toEqual({ done: true, value: undefined })
+    await expect(portal.result().next()).rejects.toMatchObject({ code: 'STREAM_CLOSED' })
   })
   await within('the nursery', open)
 })

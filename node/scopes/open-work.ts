@@ -1,0 +1,113 @@
+// What a nursery has begun in other actors. `nursery/end-open-work.ts` ends it.
+import { CancelListener } from './cancel-listener.ts'
+
+/** An entry of a {@link WorkList}. It uses only the list of `CancelListener`, in which a call costs one object. */
+export abstract class OpenWork extends CancelListener {
+  /** What the user's code holds: a promise, a stream or a context. */
+  handle: object | undefined
+  /** Describes the work in warnings. */
+  abstract get what(): string
+
+  protected override onCancelled(): void {}
+}
+
+/** A call that has no outcome yet. Its nursery waits for it. */
+export class OpenCall extends OpenWork {
+  /** Set by a nursery that waits. */
+  onEnd: ((error: unknown) => void) | undefined
+  readonly #call: { readonly doing: string }
+
+  constructor(call: { readonly doing: string }, outcome: Promise<unknown>) {
+    super()
+    this.#call = call
+    this.handle = outcome
+  }
+
+  get what(): string {
+    return this.#call.doing
+  }
+
+  /** @param error undefined if the call has succeeded */
+  end(error?: unknown): void {
+    this.unlink()
+    this.onEnd?.(error)
+  }
+}
+
+/** Work that would not end by itself, such as a stream. Its nursery closes it, unless it is in use. */
+export abstract class OpenResource extends OpenWork {
+  abstract get isInUse(): boolean
+
+  /**
+   * Ends the work and waits for its clean-up. Rejects with an error that has not reached the user's code.
+   *
+   * @param nursery names the nursery in the error of a later use
+   */
+  abstract close(nursery: string): Promise<void>
+}
+
+/** The open work of one nursery. */
+export class WorkList extends CancelListener {
+  /** The list of the enclosing nursery. */
+  readonly outer: WorkList | undefined
+  #isClosed = false
+
+  constructor(outer: WorkList | undefined) {
+    super()
+    this.outer = outer === undefined ? undefined : outer.#nearestOpen
+  }
+
+  /** Work that begins after {@link close} goes to the enclosing nursery, if there is one. */
+  add<Work extends OpenWork>(work: Work): Work {
+    this.#nearestOpen?.adopt(work)
+    return work
+  }
+
+  get isEmpty(): boolean {
+    return !this.isListenedTo
+  }
+
+  close(): void {
+    this.#isClosed = true
+  }
+
+  all(): OpenWork[] {
+    return this.listeners() as OpenWork[]
+  }
+
+  protected override onCancelled(): void {}
+
+  get #nearestOpen(): WorkList | undefined {
+    if (!this.#isClosed) return this
+    return this.outer === undefined ? undefined : this.outer.#nearestOpen
+  }
+}
+
+/** Makes a nursery wait for a call that takes several steps. Returns the promise to give to the user's code. */
+export function trackCall<T>(work: WorkList | undefined, doing: string, steps: Promise<T>): Promise<T> {
+  if (work === undefined) return steps
+  const outcome = steps.then(
+    (value) => {
+      call.end()
+      return value
+    },
+    (error: unknown) => {
+      call.end(error)
+      throw error
+    },
+  )
+  const call = work.add(new OpenCall({ doing }, outcome))
+  return outcome
+}
+
+const dependencies = new WeakMap<object, readonly unknown[]>()
+
+/** Notes that a handle needs others, as an operator needs its sources. A block that returns it keeps those open too. */
+export function dependOn<Handle extends object>(handle: Handle, needed: readonly unknown[]): Handle {
+  if (needed.length > 0) dependencies.set(handle, needed)
+  return handle
+}
+
+export function dependenciesOf(handle: object): readonly unknown[] {
+  return dependencies.get(handle) ?? []
+}

@@ -1,0 +1,140 @@
+// The last step of a nursery: ending the calls, streams and contexts that its code has left open.
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { types } from 'node:util'
+import { areaLog, warnOfSlowness } from '../node/actor/log.ts'
+import { isOwnFailure, logLostError } from '../node/actor/lost-errors.ts'
+import { RemoteActorError } from '../node/errors/errors.ts'
+import { isObject } from '../node/errors/is-error.ts'
+import type { CancelScope } from '../node/scopes/cancel-scope.ts'
+import { isAnyCancellationError } from '../node/scopes/cancellation-errors.ts'
+import { dependenciesOf, OpenCall, OpenResource, type OpenWork, type WorkList } from '../node/scopes/open-work.ts'
+import { listWork } from './runtime/unfinished-work.ts'
+
+/** A warning names the calls for which a nursery has waited this long after its body and children. @limit Internal */
+const SLOW_CALLS_MS = 3_000
+
+export interface EndingNursery {
+  /** As in `the nursery 'main' of director`. */
+  readonly name: string
+  readonly scope: CancelScope
+  readonly work: WorkList
+}
+
+/** A nursery as the work of the enclosing one. That waits for it only after a cancel, because it may never end. */
+export class InnerNursery extends OpenResource {
+  readonly #nursery: EndingNursery
+  readonly #ended: Promise<unknown>
+
+  constructor(nursery: EndingNursery, ended: Promise<unknown>) {
+    super()
+    this.#nursery = nursery
+    this.#ended = ended
+  }
+
+  get what(): string {
+    const { name, work } = this.#nursery
+    const open = work.all()
+    return open.length === 0 ? name : `${name} (with ${describeAll(open)})`
+  }
+
+  get isInUse(): boolean {
+    return !this.#nursery.scope.cancelled
+  }
+
+  async close(): Promise<void> {
+    await this.#ended
+  }
+}
+
+/**
+ * Waits for the open calls, and closes the streams and contexts. Those that the body has returned, or that are still in
+ * use, move to the enclosing nursery. So does all work that begins from now on.
+ */
+export async function endOpenWork(nursery: EndingNursery, returned: unknown): Promise<void> {
+  const { work, scope } = nursery
+  const handles = handlesIn(returned)
+  const left = (): OpenWork[] => work.all().filter(({ handle }) => scope.cancelled || !handles.has(handle))
+  const calls = left().filter((one) => one instanceof OpenCall)
+  const callsEnded = waitForCalls(nursery, calls)
+  await closeUnused(nursery, left)
+  await callsEnded
+  // A call may have been reading a stream, or opening a context.
+  await closeUnused(nursery, left)
+  warnOfMoved(nursery, left())
+  for (const one of work.all()) {
+    one.unlink()
+    work.outer?.add(one)
+  }
+}
+
+async function waitForCalls({ name, scope }: EndingNursery, calls: readonly OpenCall[]): Promise<void> {
+  if (calls.length === 0) return
+  const open = new Set(calls)
+  const ended = Promise.withResolvers<void>()
+  for (const call of calls)
+    call.onEnd = (error) => {
+      if (error !== undefined && !isAnyCancellationError(error))
+        logLostError(`${call.what} has failed after the body of ${name} had ended`, error, scope)
+      open.delete(call)
+      if (open.size === 0) ended.resolve()
+    }
+  const warn = (): void => {
+    const cure = 'Await each call, cancel those that you do not need, or make them outside the nursery'
+    warnOfSlowness('nursery', `the body of ${name} has ended, but it is still ${describeAll([...open])}. ${cure}`)
+  }
+  const timer = setTimeout(warn, SLOW_CALLS_MS).unref()
+  await ended.promise
+  clearTimeout(timer)
+}
+
+/** Goes in rounds, because closing a consumer frees its source. */
+async function closeUnused(nursery: EndingNursery, left: () => OpenWork[]): Promise<void> {
+  const resources = (): OpenResource[] => left().filter((one) => one instanceof OpenResource)
+  while (resources().length > 0) {
+    // A reader that has just got an item asks for the next one within this turn.
+    await nextTurn()
+    const unused = resources().filter(({ isInUse }) => !isInUse)
+    if (unused.length === 0) return
+    await Promise.all(unused.map(async (resource) => await close(nursery, resource)))
+  }
+}
+
+async function close({ name, scope }: EndingNursery, resource: OpenResource): Promise<void> {
+  try {
+    await resource.close(name)
+  } catch (error) {
+    const isCancel = error instanceof RemoteActorError ? !isOwnFailure(error) : isAnyCancellationError(error)
+    if (!isCancel) logLostError(`${resource.what}, which ${name} has left open, has failed`, error, scope)
+  } finally {
+    resource.unlink()
+  }
+}
+
+function warnOfMoved({ name }: EndingNursery, moved: readonly OpenWork[]): void {
+  if (moved.length === 0) return
+  const cure = "Await the code that uses it, run that with nursery.start, or return it from the nursery's body"
+  const what = describeAll(moved)
+  areaLog('nursery').warn(`${name} has ended, but ${what} is still in use, and goes on in the enclosing block. ${cure}`)
+}
+
+function describeAll(work: readonly OpenWork[]): string {
+  const alike = Map.groupBy(work, ({ what }) => what)
+  return listWork(Array.from(alike, ([what, { length }]) => (length === 1 ? what : `${what} (${length} times)`)))
+}
+
+/** The objects in a value, through plain arrays and objects, and those on which they depend. It runs no user code. */
+function handlesIn(value: unknown): ReadonlySet<unknown> {
+  // A Set iterates over later additions too, and stops cycles.
+  const found = new Set(isObject(value) ? [value] : [])
+  for (const one of found)
+    for (const part of [...dependenciesOf(one), ...fieldsOf(one)]) if (isObject(part)) found.add(part)
+  return found
+}
+
+function fieldsOf(object: object): unknown[] {
+  if (types.isProxy(object)) return []
+  const prototype: unknown = Object.getPrototypeOf(object)
+  // Comparing with `Object.prototype` would fail in another realm, as under jest.
+  const isPlain = Array.isArray(object) || prototype === null || Object.getPrototypeOf(prototype) === null
+  return isPlain ? Object.values(Object.getOwnPropertyDescriptors(object)).map(({ value }) => value as unknown) : []
+}
