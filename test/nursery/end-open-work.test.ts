@@ -1,0 +1,212 @@
+// What a nursery does with the calls, streams and contexts that its code leaves open.
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { describe, expect, test } from 'vitest'
+import {
+  broadcast,
+  cancelScope,
+  merge,
+  openNursery,
+  openPool,
+  service,
+  shield,
+  topic,
+  watchActors,
+} from '../../index.ts'
+import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { failureOf } from '../support/failure-of.ts'
+import { book, desk, finished, gate, hold, rows, running, seats, work } from './fixtures/desk.ts'
+import { begun, logged, useDeskMesh } from './support/desk-mesh.ts'
+
+expectNothingLeft()
+const here = useDeskMesh()
+const withPool = <T>(body: Parameters<typeof openPool<T>>[1]) => openPool({ modules: [desk], size: 1 }, body)
+
+/** Lets a function go on once the body of the nursery has ended. */
+function openLater(label: string): void {
+  setTimeout(gate(label).resolve, 20)
+}
+
+describe('a nursery waits for a forgotten call', () => {
+  const ways: [string, (use: (call: () => unknown) => Promise<void>) => Promise<void>][] = [
+    ['of a portal', (use) => use(() => here.portal.run(work, 'w'))],
+    ['by id, with a retry', (use) => use(() => here.portal.with({ retry: 'idempotent' }).call('desk#work', 'w'))],
+    ['of a service', (use) => use(() => service('desks').run(work, 'w'))],
+    ['of a broadcast', (use) => use(() => broadcast('clerk', work, 'w'))],
+    ['of an entity', (use) => use(() => seats.get('7A').run(book, 'w'))],
+    ['under a shield', (use) => use(() => shield(60_000, () => here.portal.run(work, 'w')))],
+    ['of an outer pool', (use) => withPool((pool) => use(() => pool.run(work, 'w')))],
+  ]
+  test.each(ways)('%s', async (_, way) => {
+    await here.mesh.act(() =>
+      way(async (call) => {
+        await openNursery(() => {
+          void call()
+          void begun('w').then(() => openLater('w'))
+        })
+        expect([...finished]).toEqual(['w'])
+      }),
+    )
+    expect(here.lines).toEqual([])
+  })
+
+  test('and names it if that takes long, and logs its failure', async () => {
+    const ended = here.mesh.act(() =>
+      openNursery(async function lookUp() {
+        gate('winner').resolve()
+        return await Promise.any([here.portal.run(work, 'winner'), here.portal.run(work, 'loser')])
+      }),
+    )
+    await logged(here, /nursery 'lookUp' of test has ended, but it is still calling desk#work in clerk/, 10_000)
+    gate('loser').reject(new RangeError('the replica is stale'))
+    expect(await ended).toBe('winner')
+    await logged(here, /desk#work in clerk has failed .* the replica is stale/)
+  })
+
+  test('until it is cancelled', async () => {
+    await here.mesh.act(() =>
+      cancelScope(async (scope) => {
+        void begun('w').then(() => scope.cancel())
+        await openNursery(() => void here.portal.run(work, 'w').catch(() => {}))
+      }),
+    )
+    expect([...running, ...finished]).toEqual([])
+  })
+})
+
+test("a failure waits for a sibling's clean-up, and logs the error that Promise.all drops", async () => {
+  const failing = here.mesh.act(() =>
+    openNursery(async () => {
+      const both = Promise.all([here.portal.run(work, 'first'), here.portal.run(work, 'second', 'failing')])
+      await begun('first', 'second')
+      gate('first').reject(new RangeError('no seat'))
+      await both.finally(() => openLater('second clean-up'))
+    }),
+  )
+  expect(await failureOf(failing)).toMatchObject({ cause: { message: 'no seat' } })
+  expect([...running]).toEqual([])
+  expect(here.lines).toEqual([expect.stringContaining('second could not commit')])
+})
+
+describe('a nursery closes a stream that is left, and a later read names the nursery', () => {
+  type Stream = AsyncIterator<number>
+  const ways: [string, (use: (open: () => Stream) => Promise<void>) => Promise<void>][] = [
+    ['of a portal', (use) => use(() => here.portal.run(rows, 'r'))],
+    ['of a service', (use) => use(() => service('desks').run(rows, 'r'))],
+    ['of an outer pool', (use) => withPool((pool) => use(() => pool.run(rows, 'r')))],
+    ['behind an operator', (use) => use(() => merge(here.portal.run(rows, 'r')))],
+  ]
+  test.each(ways)('%s', async (_, way) => {
+    await here.mesh.act(() =>
+      way(async (open) => {
+        let stream!: Stream
+        await openNursery(async function peek() {
+          stream = open()
+          await stream.next()
+        })
+        expect([...running]).toEqual([])
+        const message = expect.stringMatching(/nursery 'peek' of test has ended: .*return it/) as string
+        expect(await failureOf(stream.next())).toMatchObject({ code: 'STREAM_CLOSED', message })
+      }),
+    )
+    expect(here.lines).toEqual([])
+  })
+})
+
+test('a nursery logs the error of a stream that it closes', async () => {
+  gate('r clean-up').resolve()
+  await here.mesh.act(() => openNursery(async () => void (await here.portal.run(rows, 'r', 'failing').next())))
+  expect(here.lines).toEqual([expect.stringMatching(/stream of desk#rows in clerk.*r could not commit/)])
+})
+
+test('a nursery closes the contexts that are left, also one that is still opening', async () => {
+  let result!: () => Promise<unknown>
+  await here.mesh.act(() =>
+    openNursery(async () => {
+      const context = await here.portal.openContext(hold, 'open')
+      await context.stream()[Symbol.asyncIterator]().next()
+      result = () => context.result()
+      void here.portal.openContext(hold, 'opening')
+    }),
+  )
+  expect([...running]).toEqual([])
+  expect(await failureOf(result())).toMatchObject({ code: 'STREAM_CLOSED' })
+  expect(here.lines).toEqual([])
+})
+
+test('what a nursery returns goes on, and ends with the enclosing nursery', async () => {
+  await here.mesh.act(() =>
+    openNursery(async () => {
+      const { streams, call, context, subscription } = await openNursery(async () => ({
+        streams: [here.portal.run(rows, 'plain'), merge(here.portal.run(rows, 'merged'))],
+        subscription: here.portal.run(rows, 'shared').subscribe(),
+        call: here.portal.run(work, 'call'),
+        context: await here.portal.openContext(hold, 'context'),
+      }))
+      await begun('plain', 'merged', 'shared', 'call', 'context')
+      for (const stream of [...streams, subscription]) expect(await stream.next()).toEqual({ done: false, value: 0 })
+      await context.stream().send('still there')
+      await subscription.return()
+      gate('call').resolve()
+      expect(await call).toBe('call')
+    }),
+  )
+  expect([...running]).toEqual([])
+  expect(here.lines).toEqual([])
+})
+
+test('a stream that a loop is reading goes on, with a warning', async () => {
+  const read: number[] = []
+  const loop = async (stream: AsyncIterable<number>): Promise<void> => {
+    for await (const row of stream) {
+      read.push(row)
+      await gate('body').promise
+    }
+  }
+  let reading!: Promise<void>
+  await here.mesh.act(() =>
+    openNursery(async () => {
+      reading = loop(here.portal.run(rows, 'r'))
+      while (read.length === 0) await nextTurn()
+    }),
+  )
+  expect(here.lines).toEqual([expect.stringContaining('the stream of desk#rows in clerk is still in use')])
+  gate('body').resolve()
+  gate('r').resolve()
+  await reading
+  expect(read).toEqual([0, 1, 2])
+})
+
+test('subscriptions and watchers go on in silence, and are cancelled with the enclosing block', async () => {
+  const left: AsyncIterator<unknown>[] = []
+  await here.mesh.act(async () => {
+    await cancelScope(async (scope) => {
+      await openNursery(async () => {
+        left.push(await topic('news').subscribe(), watchActors('late'), seats.get('7A').watch())
+        await left[2]!.next()
+      })
+      await topic('news').publish('extra')
+      await here.mesh.startActor('late')
+      gate('w').resolve()
+      await seats.get('7A').run(book, 'w')
+      for (const stream of left) expect(await stream.next()).toMatchObject({ done: false })
+      scope.cancel()
+    })
+    for (const stream of left) expect(await failureOf(stream.next())).toMatchObject({ code: 'CANCELLED' })
+  })
+  expect(here.lines).toEqual([])
+})
+
+test('an inner nursery that nobody awaits goes on with a warning, and is awaited after a cancel', async () => {
+  await here.mesh.act(() =>
+    openNursery(async (outer) => {
+      await openNursery(async () => {
+        openNursery(() => here.portal.run(work, 'w', 'slow')).catch(() => {})
+        await begun('w')
+      })
+      expect(here.lines).toEqual([expect.stringContaining('(with calling desk#work in clerk) is still in use')])
+      outer.cancel()
+      openLater('w clean-up')
+    }),
+  )
+  expect([...running]).toEqual([])
+})
