@@ -22,6 +22,7 @@ const JOBS = fixtureScript(new URL('fixtures/bank/jobs.ts', import.meta.url))
 const MIGRATIONS: Partial<Record<Release, Record<string, number>>> = {
   '0.4.0': { SQLite: 2, PostgreSQL: 3 },
   '0.5.0': { SQLite: 3, PostgreSQL: 4 },
+  '0.6.0': { SQLite: 3, PostgreSQL: 5 },
 }
 
 let postgres: Postgres | undefined

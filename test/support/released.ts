@@ -11,6 +11,7 @@ const RELEASES = {
   '0.3.0': '220ada92',
   '0.4.0': '4f4197bb',
   '0.5.0': 'e70fdcbb',
+  '0.6.0': 'df818907',
 } as const
 
 /** Development packages that a release needs neither to run nor to build. They are most of a full install. */

@@ -1,15 +1,11 @@
 // Leaves all sorts of open work at the replica `first` of fixtures/depot.ts, and sees it to its end once `second` is up.
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { expect } from 'vitest'
 import { type RunState, waitForActor } from '../../../index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
-import { deadline } from '../../support/headroom.ts'
 import {
   AT_ONCE,
   changeCode,
   crates,
-  GATE_FILE,
   jobs,
   LINES,
   mails,
@@ -20,13 +16,10 @@ import {
   type Plot,
   RICH_VALUE,
   startJobs,
-  type StepEvent,
   update,
-  WITNESS_FILE,
 } from './fixtures/depot.ts'
-
-/** A silent replica keeps its runs for 30 s. */
-export const patiently = { timeout: deadline(45_000), interval: 200 }
+import type { StepEvent } from './fixtures/witness.ts'
+import { expectSameIds, openGate, patiently, readWitness } from './witness-laws.ts'
 
 export const keysOf = (prefix: string, length: number): string[] =>
   Array.from({ length }, (_, index) => `${prefix}${index}`)
@@ -102,7 +95,7 @@ export async function expectWorkGoesOn(folder: string, { resting, hasBacklog }: 
   await expect.poll(() => jobs.count({ where: { status: 'queued' } }), patiently).toBe(EARLY_JOBS.length - SLOTS)
   await (await waitForActor('second')).run(startJobs, LATE_JOBS)
   await jobs.get(WAITING_JOB).signal('go')
-  writeFileSync(join(folder, GATE_FILE), '')
+  openGate(folder)
   await endOrders()
   await expect
     .poll(() => jobs.count({ where: { status: 'done' } }), patiently)
@@ -113,11 +106,6 @@ export async function expectWorkGoesOn(folder: string, { resting, hasBacklog }: 
   expectSameIds(events)
   expectWithinAtOnce(events)
   await expectWithinPerMinute(events)
-}
-
-export function readWitness(folder: string): StepEvent[] {
-  const lines = readFileSync(join(folder, WITNESS_FILE), { encoding: 'utf8', flag: 'a+' }).split('\n')
-  return lines.slice(0, -1).map((line) => JSON.parse(line) as StepEvent)
 }
 
 async function storeCrates(): Promise<void> {
@@ -198,12 +186,6 @@ function expectEachStepOnce(events: readonly StepEvent[]): void {
       ['sent', ['mail']],
     ]),
   )
-}
-
-/** An unfinished step has kept its idempotency key in the other build. */
-function expectSameIds(events: readonly StepEvent[]): void {
-  const steps = Map.groupBy(events, ({ key, step }) => `${key} ${step}`)
-  expect([...steps.values()].filter((own) => own.some(({ id }) => id !== own[0]!.id))).toEqual([])
 }
 
 /** An attempt without an end was interrupted, before the next replica has started. */

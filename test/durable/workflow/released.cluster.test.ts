@@ -1,159 +1,29 @@
-// Runs, queues and fields pass between this build and the releases. A release refuses the jobs that this build has
-// queued, and their tenants, so only an empty queue goes back.
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { afterAll, beforeAll, beforeEach, describe, expect, test, type TestContext } from 'vitest'
-import { pathOf } from '../../../durable/store/format.ts'
-import { openStore } from '../../../durable/store/open-store.ts'
-import { tenantKey } from '../../../durable/workflow/queue/placement.ts'
-import { run, sleep, waitForActor } from '../../../index.ts'
+// Runs, queues and fields pass between this build and the releases. 0.5.0 refuses what it would misread, including the
+// jobs that this build has queued and their tenants, so only an empty queue goes back to it.
+import { beforeEach, expect, test } from 'vitest'
+import { run } from '../../../index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
-import { checkout, execute, INSTALL_MS } from '../../support/installed.ts'
-import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
-import { startProgram } from '../../support/program.ts'
-import { oldestAndNewest, type Release, releasedBuild, releasedFixture, releasesSince } from '../../support/released.ts'
-import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import {
-  expectWithinAtOnce,
-  expectWorkGoesOn,
-  keysOf,
-  leaveOpenWork,
-  patiently,
-  readWitness,
-  TENANTS,
-} from './depot-laws.ts'
+import { INSTALL_MS } from '../../support/installed.ts'
+import { releasedBuild } from '../../support/released.ts'
+import { expectWithinAtOnce, keysOf } from './depot-laws.ts'
+import { describeDepotOn } from './depot-plays.ts'
 import { ballot } from './fixtures/ballot.ts'
 import { book } from './fixtures/book.ts'
-import {
-  AT_ONCE,
-  GATE_FILE,
-  jobs,
-  letters,
-  LETTERS_PER_MINUTE,
-  MESH,
-  startJobs,
-  startLetters,
-} from './fixtures/depot.ts'
+import { AT_ONCE, jobs, MESH, startJobs } from './fixtures/depot.ts'
+import { describeKitchenOn } from './kitchen-plays.ts'
+import { THIS_BUILD, useBuilds } from './released-builds.ts'
 import { range, until, withoutAudits } from './support.ts'
+import { beginsOf, openGate, patiently, readWitness } from './witness-laws.ts'
 
-const FIXTURE = new URL('fixtures/depot.ts', import.meta.url)
-const THIS_BUILD = 'this build'
-
-type Build = Release | typeof THIS_BUILD
-type Database = 'SQLite' | 'PostgreSQL'
-
-let postgres: Postgres | undefined
-beforeAll(async () => {
-  if (whyNoPostgres() === undefined) postgres = await startPostgres({ fsync: false })
-})
-afterAll(async () => await postgres?.[Symbol.asyncDispose]())
-
-const folder = useRuntimeDir()
+const builds = useBuilds()
+const { folder, newStore, startReplica, runCommand } = builds
 expectNothingLeft()
 beforeEach(withoutAudits)
 
-describe.each(releasesSince('0.5.0'))(
-  'open runs, queued jobs and fields, with release %s',
-  { timeout: INSTALL_MS },
-  (release) => {
-    test.for([
-      [release, 'SQLite', 'SIGKILL', THIS_BUILD],
-      [release, 'PostgreSQL', 'SIGTERM', THIS_BUILD],
-      [THIS_BUILD, 'SQLite', 'SIGTERM', release],
-      [THIS_BUILD, 'PostgreSQL', 'SIGKILL', release],
-    ] as const)('that %s has left in %s at %s go on in %s', async ([writer, database, signal, reader], context) => {
-      const store = await newStore(database, context)
-      await run(async () => {
-        await using first = await startReplica('first', writer, store)
-        const left = await leaveOpenWork(folder.path, { hasBacklog: writer === release })
-        if (writer === THIS_BUILD && signal === 'SIGKILL') await untilForgotten(store, 'tenant0')
-        await first.stop(signal)
-        await using _second = await startReplica('second', reader, store)
-        await expectWorkGoesOn(folder.path, left)
-      }, MESH)
-    })
-
-    test('that the release has exported go on in this build', async (context) => {
-      const store = await newStore('SQLite', context)
-      const imported = await newStore('PostgreSQL', context)
-      await run(async () => {
-        await using first = await startReplica('first', release, store)
-        const left = await leaveOpenWork(folder.path)
-        await first.stop('SIGTERM')
-        await runCommand(await releasedBuild(release), 'entities', 'export', 'all.jsonl', '--store', store)
-        await runCommand(checkout, 'entities', 'import', 'all.jsonl', '--store', imported)
-        await using _second = await startReplica('second', THIS_BUILD, imported)
-        await expectWorkGoesOn(folder.path, left)
-      }, MESH)
-    })
-  },
-)
-
-describe.each(oldestAndNewest(releasesSince('0.5.0')))(
-  'a mixed mesh with release %s',
-  { timeout: INSTALL_MS },
-  (release) => {
-    test.for([
-      [THIS_BUILD, release, 'PostgreSQL'],
-      [release, THIS_BUILD, 'SQLite'],
-    ] as const)(
-      'shares its runs, and leaves its queues to this build, when %s joins %s on %s',
-      async ([newcomer, resident, database], context) => {
-        const store = await newStore(database, context)
-        await run(async () => {
-          await using _first = await startReplica('first', resident, store)
-          const left = await leaveOpenWork(folder.path)
-          await using _second = await startReplica('second', newcomer, store)
-          const before = readWitness(folder.path).length
-          await expectWorkGoesOn(folder.path, left)
-
-          const begun = readWitness(folder.path)
-            .slice(before)
-            .filter(({ type }) => type === 'begin')
-          const replicasOf = (name: string) => begun.filter(({ step }) => step === name).map(({ replica }) => replica)
-          expect(new Set(replicasOf('pack'))).toEqual(new Set(['first', 'second']))
-          expect(replicasOf('work').at(-1)).toBe(resident === THIS_BUILD ? 'first' : 'second')
-        }, MESH)
-      },
-    )
-
-    test.for([
-      [THIS_BUILD, release, 'SQLite'],
-      [release, THIS_BUILD, 'PostgreSQL'],
-    ] as const)(
-      'keeps its limits under a stream of starts when %s joins %s on %s',
-      async ([newcomer, resident, database], context) => {
-        const store = await newStore(database, context)
-        writeFileSync(join(folder.path, GATE_FILE), '')
-        await run(async () => {
-          await using _first = await startReplica('first', resident, store)
-          await (await waitForActor('first')).run(startLetters, keysOf('early', LETTERS_PER_MINUTE / 2))
-          let goal = Infinity
-          const isOver = () => beginsOf('work').length >= goal
-          const streams = [streamJobs('first', isOver)]
-          await using _second = await startReplica('second', newcomer, store)
-          goal = beginsOf('work').length + 200
-          streams.push(streamJobs('second', isOver))
-          for (const name of ['second', 'first'])
-            await (await waitForActor(name)).run(startLetters, keysOf(name, LETTERS_PER_MINUTE))
-          const keys = (await Promise.all(streams)).flat()
-          await expect.poll(() => jobs.count({ where: { status: 'done' } }), patiently).toBe(keys.length)
-
-          expect(
-            beginsOf('work')
-              .map(({ key }) => key)
-              .toSorted(),
-          ).toEqual(keys.toSorted())
-          expectWithinAtOnce(readWitness(folder.path))
-          const { startedAt } = await letters.get('early0').read()
-          const inOneMinute = beginsOf('letter').filter(({ at }) => at < startedAt!.getTime() + 60_000)
-          expect(inOneMinute.length).toBeLessThanOrEqual(LETTERS_PER_MINUTE)
-        }, MESH)
-      },
-    )
-  },
-)
+// released.release.test.ts plays these on SQLite.
+describeDepotOn('PostgreSQL', builds)
+describeKitchenOn('PostgreSQL', builds)
 
 test(
   'a replica of 0.5.0 leaves the runs that it would misread to newer ones',
@@ -272,69 +142,21 @@ test(
   { timeout: INSTALL_MS },
   async (context) => {
     const store = await newStore('SQLite', context)
+    const fixture = new URL('fixtures/depot.ts', import.meta.url)
     await run(async () => {
-      await using first = await startReplica('first', THIS_BUILD, store)
+      await using first = await startReplica('first', THIS_BUILD, store, fixture)
       await startJobs(keysOf('tenant0/early', 5))
-      await expect.poll(() => beginsOf('work'), patiently).toHaveLength(AT_ONCE)
-      await using _old = await startReplica('old', '0.5.0', store)
+      await expect.poll(() => beginsOf(folder.path, 'work'), patiently).toHaveLength(AT_ONCE)
+      await using _old = await startReplica('old', '0.5.0', store, fixture)
       await first.stop('SIGTERM')
-      writeFileSync(join(folder.path, GATE_FILE), '')
+      openGate(folder.path)
       await startJobs(['tenant0/late', 'tenant1/late'])
       await until(jobs.get('tenant1/late'), 'done')
       expect(await jobs.get('tenant0/late').read()).toMatchObject({ status: 'queued' })
       await expect(jobs.get('tenant0/early4').read()).rejects.toMatchObject({ code: 'STATE_TOO_NEW' })
-      await using _second = await startReplica('second', THIS_BUILD, store)
+      await using _second = await startReplica('second', THIS_BUILD, store, fixture)
       await expect.poll(() => jobs.count({ where: { status: 'done' } }), patiently).toBe(7)
       expectWithinAtOnce(readWitness(folder.path))
     }, MESH)
   },
 )
-
-function beginsOf(name: string) {
-  return readWitness(folder.path).filter(({ type, step }) => type === 'begin' && step === name)
-}
-
-/** Starts bursts of jobs through a replica, and returns their keys. */
-async function streamJobs(replica: string, isOver: () => boolean): Promise<string[]> {
-  const portal = await waitForActor(replica)
-  const keys: string[] = []
-  for (let round = 0; !isOver(); round++) {
-    const burst = keysOf(`${TENANTS[round % TENANTS.length]}/${replica} ${round} `, 2 * AT_ONCE)
-    await Promise.all(burst.map((key) => portal.run(startJobs, [key])))
-    keys.push(...burst)
-    await sleep(50)
-  }
-  return keys
-}
-
-/** Waits until this build has deleted the row of an idle tenant. A planned stop does that at once. */
-async function untilForgotten(location: string, tenant: string): Promise<void> {
-  await using store = await openStore(location)
-  await expect.poll(() => store.list(pathOf('job', tenantKey(tenant))), patiently).toEqual([])
-}
-
-async function newStore(database: Database, { skip }: TestContext): Promise<string> {
-  if (database === 'SQLite') return `sqlite:${join(folder.path, 'depot.db')}`
-  skip(postgres === undefined, whyNoPostgres())
-  return await postgres!.newDatabase()
-}
-
-interface Replica extends AsyncDisposable {
-  stop(signal: NodeJS.Signals): Promise<void>
-}
-
-async function startReplica(name: string, build: Build, store: string, fixture = FIXTURE): Promise<Replica> {
-  const file = build === THIS_BUILD ? fixture : await releasedFixture(fixture, build)
-  const program = await startProgram(file, { args: [name, store, folder.path], fromModules: build !== THIS_BUILD })
-  await program.waitForLine('serving', 30_000)
-  await waitForActor(name)
-  const stop = async (signal: NodeJS.Signals): Promise<void> => {
-    program.kill(signal)
-    await program.waitForExit(30_000)
-  }
-  return { stop, [Symbol.asyncDispose]: async () => await stop('SIGTERM') }
-}
-
-async function runCommand(sources: string, ...args: string[]): Promise<string> {
-  return await execute(process.execPath, [join(sources, 'cli/index.ts'), ...args], folder.path)
-}

@@ -1,0 +1,57 @@
+// Stores, replicas and commands for the tests in which this build meets a release.
+import { join } from 'node:path'
+import { afterAll, beforeAll, type TestContext } from 'vitest'
+import { waitForActor } from '../../../index.ts'
+import { execute } from '../../support/installed.ts'
+import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
+import { type Program, startProgram } from '../../support/program.ts'
+import { type Release, releasedFixture } from '../../support/released.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+
+export const THIS_BUILD = 'this build'
+
+export type Build = Release | typeof THIS_BUILD
+export type Database = 'SQLite' | 'PostgreSQL'
+export type Builds = ReturnType<typeof useBuilds>
+
+interface Replica extends AsyncDisposable {
+  stop(signal: NodeJS.Signals): Promise<void>
+}
+
+/** Gives the file a PostgreSQL server, and each of its tests a folder. */
+export function useBuilds() {
+  let postgres: Postgres | undefined
+  beforeAll(async () => {
+    if (whyNoPostgres() === undefined) postgres = await startPostgres({ fsync: false })
+  })
+  afterAll(async () => await postgres?.[Symbol.asyncDispose]())
+  const folder = useRuntimeDir()
+
+  async function newStore(database: Database, { skip }: TestContext): Promise<string> {
+    if (database === 'SQLite') return `sqlite:${join(folder.path, 'depot.db')}`
+    skip(postgres === undefined, whyNoPostgres())
+    return await postgres!.newDatabase()
+  }
+
+  async function startFixture(name: string, build: Build, store: string, fixture: URL): Promise<Program> {
+    const file = build === THIS_BUILD ? fixture : await releasedFixture(fixture, build, ['witness.ts'])
+    return await startProgram(file, { args: [name, store, folder.path], fromModules: build !== THIS_BUILD })
+  }
+
+  async function startReplica(name: string, build: Build, store: string, fixture: URL): Promise<Replica> {
+    const program = await startFixture(name, build, store, fixture)
+    await program.waitForLine('serving', 30_000)
+    await waitForActor(name)
+    const stop = async (signal: NodeJS.Signals): Promise<void> => {
+      program.kill(signal)
+      await program.waitForExit(30_000)
+    }
+    return { stop, [Symbol.asyncDispose]: async () => await stop('SIGTERM') }
+  }
+
+  async function runCommand(sources: string, ...args: string[]): Promise<string> {
+    return await execute(process.execPath, [join(sources, 'cli/index.ts'), ...args], folder.path)
+  }
+
+  return { folder, newStore, startFixture, startReplica, runCommand }
+}
