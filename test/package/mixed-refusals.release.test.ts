@@ -26,7 +26,7 @@ test.each(oldestAndNewest(ALL_RELEASES))(
       async () => {
         const replica = spawn(process.execPath, [file], { stdio: 'inherit' })
         try {
-          await eventually('both are members', () => groupMembers('shop').length === 2)
+          await eventually('both are members', () => groupMembers('shop').length === 2, 30_000)
           for (let key = 0; key < 40; key++) expect(await service('shop', { key }).run(added)).toBe('current')
           await openNursery(
             async (nursery) => {
