@@ -63,6 +63,7 @@ export type {
   ServiceStats,
   TopicStats,
 } from './index.ts'
+export type { ArrivalSnapshot } from './discovery/shell/snapshot.ts'
 
 // # History
 // The signed record of what happened. The functions that read it also work outside an actor. See

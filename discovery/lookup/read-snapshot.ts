@@ -8,6 +8,7 @@ import { compareAge, compareStrings, type Seniority } from '../core/registry/ver
 import type { ActorRecord } from '../records/record.ts'
 import {
   type ArbiterSnapshot,
+  type ArrivalSnapshot,
   type ClaimSnapshot,
   type DialSnapshot,
   type DiscoverySnapshot,
@@ -67,6 +68,7 @@ export function readSnapshot(state: CoreState, request: SnapshotRequest): Discov
     ended: endedOf(state, now, refOf),
     lost: lostOf(state, now),
     links: firstKeys(links).map(refOf),
+    arrivals: arrivalsOf(state, now, refOf),
     dials: firstKeys(dials).map((id) => dialOf(state, id, now, refOf)),
     claims: claimsOf(state, refOf),
     counters: { ...state.counters, ...request.counters },
@@ -160,6 +162,16 @@ export function lostOf({ lost, refusing, banned, exitedRoots }: CoreState, now: 
     if (was === undefined || now >= until || banned.has(id) || exitedRoots.get(id) === was.inc) return []
     return [{ name: was.name, id }]
   })
+}
+
+function arrivalsOf({ arrivals }: CoreState, now: number, refOf: RefOf): ArrivalSnapshot[] {
+  return arrivals.recent(now).map(({ serial, from, change, record, at }) => ({
+    serial,
+    from: refOf(from),
+    change,
+    actor: { name: record.name, id: record.peerId },
+    agoMs: msBetween(now, at),
+  }))
 }
 
 function dialOf({ dials }: CoreState, id: string, now: number, refOf: RefOf): DialSnapshot {

@@ -71,6 +71,11 @@ export interface DiscoverySnapshot {
   readonly lost?: readonly ActorRef[]
   /** Neighbours, sorted by peer id; at most 10,000. */
   readonly links: readonly ActorRef[]
+  /**
+   * The messages from other roots that told this root something new in the last 5 seconds, oldest first; at most 32.
+   * Missing from the snapshots of release 0.6.0 and earlier.
+   */
+  readonly arrivals?: readonly ArrivalSnapshot[]
   /** Pending dials, sorted by peer id; at most 10,000. */
   readonly dials: readonly DialSnapshot[]
   /** Names that this actor claims, in the order of the claims. */
@@ -159,6 +164,18 @@ export interface EndedSnapshot {
   readonly how: 'left' | 'dead'
   /** The actor that first reported it. */
   readonly by: ActorRef
+  readonly agoMs: number
+}
+
+/** A message that has told a root something new. */
+export interface ArrivalSnapshot {
+  /** Counts that root's arrivals, from 1. */
+  readonly serial: number
+  /** The root that passed the message on, which need not be its source. */
+  readonly from: ActorRef
+  /** The first change in the message, and the actor that it is about. */
+  readonly change: 'up' | 'updated' | 'down' | 'suspected'
+  readonly actor: ActorRef
   readonly agoMs: number
 }
 

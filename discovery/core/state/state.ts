@@ -1,5 +1,6 @@
 import type { Profile, ProfileName } from '../../records/profile.ts'
 import type { ActorRecord, ActorStatus } from '../../records/record.ts'
+import { Arrivals } from './arrivals.ts'
 import { ClaimState } from './claim-state.ts'
 import type { Effect, Event } from './effect.ts'
 import { Election, Elector } from './election-state.ts'
@@ -164,6 +165,7 @@ export class CoreState {
   /** By root: the incarnation whose process is known to have exited. */
   readonly exitedRoots = new Map<string, number>()
   readonly outbox = new Outbox()
+  readonly arrivals = new Arrivals()
   /** Roots whose records name no profile. */
   readonly olderRoots = new Map<string, OlderRoot>()
   readonly election = new Election()

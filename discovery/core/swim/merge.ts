@@ -1,4 +1,6 @@
+import type { ActorRecord } from '../../records/record.ts'
 import type { EndNotice, Fact, VerifiedRecord } from '../registry/fact.ts'
+import type { Arrival } from '../state/arrivals.ts'
 import { announceJoiner, dropAnnouncement } from './announce-joiner.ts'
 import { pages, enqueue } from '../state/outbox.ts'
 import { followParent, outbid, refute } from './refutation.ts'
@@ -10,6 +12,8 @@ import { compareGenerations, compareVersions, type Generation } from '../registr
 
 /** How a fact arrived: in a neighbour's message, in a page of a pull, or by gossip. */
 type Via = 'stream' | 'sync' | 'gossip'
+
+type Learned = Pick<Arrival, 'change' | 'record'>
 
 type SuspectFact = Extract<Fact, { kind: 'suspect' }>
 
@@ -25,11 +29,13 @@ export function mergeFacts(turn: Turn, from: string, via: Via, facts: readonly F
   const self = ownRecord(state).peerId
   const news: Fact[] = []
   const replies: Fact[] = []
+  let first: Learned | undefined
   let fromChild = isOwnChild(state, from)
   for (const fact of facts) {
     const before = replies.length
     if (fact.kind === 'suspect') {
-      mergeSuspect(turn, from, via, fact, replies)
+      const suspect = mergeSuspect(turn, from, via, fact, replies)
+      if (suspect !== undefined) first ??= { change: 'suspected', record: suspect }
       if (via !== 'stream') replies.length = before
       continue
     }
@@ -42,6 +48,8 @@ export function mergeFacts(turn: Turn, from: string, via: Via, facts: readonly F
         : mergeEnd(turn, fact.end, via, late, replies)
     if (merge === undefined) continue
     applyChanges(turn, merge.changes)
+    const [change] = merge.changes
+    if (change !== undefined) first ??= { change: change.type, record: change.record }
     if (fact.kind === 'record' && via === 'gossip') dropAnnouncement(state, fact.known.record)
     else if (fact.kind === 'record' && fact.known.record.peerId === from) announceJoiner(turn, fact.known, merge)
     if (merge.changes.length > 0) news.push(fact)
@@ -53,6 +61,7 @@ export function mergeFacts(turn: Turn, from: string, via: Via, facts: readonly F
     if (via !== 'stream') replies.length = before
   }
   fromChild ||= isOwnChild(state, from)
+  if (first !== undefined) noteArrival(turn, from, first)
   for (const fact of news) {
     if (fromChild) enqueue(turn, 'mesh', fact)
     // A pull may contain a whole mesh, so children pull it themselves.
@@ -64,6 +73,12 @@ export function mergeFacts(turn: Turn, from: string, via: Via, facts: readonly F
     }
   }
   for (const fact of news) notifyDeclaredDead(turn, from, self, fact)
+}
+
+/** Only messages between roots are noted. */
+function noteArrival({ state, now }: Turn, from: string, learned: Learned): void {
+  if (ownRecord(state).parent === undefined && state.registry.hasRoot(from))
+    state.arrivals.add({ ...learned, from, at: now })
 }
 
 function mergeRecord(turn: Turn, from: string, known: VerifiedRecord, replies: Fact[]): Merge | undefined {
@@ -129,21 +144,23 @@ function isIrrelevantDeath({ registry, own }: CoreState, { peerId, state }: EndN
   return fromChild && kept.record.parent === undefined
 }
 
-function mergeSuspect(turn: Turn, from: string, via: Via, fact: SuspectFact, replies: Fact[]): void {
+/** Returns the suspect's record if the suspicion is new. */
+function mergeSuspect(turn: Turn, from: string, via: Via, fact: SuspectFact, replies: Fact[]): ActorRecord | undefined {
   const { state } = turn
   const { accusation } = fact
   const { peerId } = accusation
   if (peerId === ownRecord(state).peerId) {
     answerAccusation(turn, accusation, replies)
-    return
+    return undefined
   }
   const kept = state.registry.stored(peerId)
   if (kept !== undefined && compareGenerations(accusation, kept.record) < 0) {
     replies.push({ kind: 'record', known: kept })
-    return
+    return undefined
   }
-  if (mergeAccusation(turn, accusation) && via === 'gossip' && peerId !== from)
-    send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
+  if (!mergeAccusation(turn, accusation)) return undefined
+  if (via === 'gossip' && peerId !== from) send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
+  return kept?.record
 }
 
 /** Refutes an accusation, or replies with the current record if it names an old generation. */

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { ARRIVAL_MS, MAX_ARRIVALS } from '../../../discovery/core/state/arrivals.ts'
 import { createCore } from '../../../discovery/core/state/state.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
 import { readSnapshot, type SnapshotRequest } from '../../../discovery/lookup/read-snapshot.ts'
@@ -72,6 +73,25 @@ test('a snapshot lists suspicions until they are refuted', () => {
   const refuted = core.learn([recordFact('b', { inc: 7, rev: 1, name: 'name of b' })], 'b')
   expect(events(refuted)).toContainEqual({ type: 'refuted', peerId: 'b' })
   expect(readSnapshot(core.state, request)).toMatchObject({ suspicions: [], counts: { suspects: 0 } })
+})
+
+test('a snapshot says which root first brought each recent change', () => {
+  const core = new CoreHarness(record('me', { inc: 5 }))
+  core.start()
+  for (const id of ['b', 'c']) core.meet(id, { inc: 7, name: `name of ${id}` })
+  const arrivalsAfter = (ms: number) => readSnapshot(core.state, { ...request, now: core.now + ms }).arrivals
+  for (const from of ['c', 'b']) core.learn([recordFact('d', { inc: 8, name: 'dee' })], from)
+  core.learn([{ kind: 'suspect', accusation: { peerId: 'd', inc: 8, rev: 0, by: 'b', age: 0 } }], 'b')
+  core.learn([endFact('d', { inc: 8, by: 'c' })], 'c')
+  const actor = { id: 'd', name: 'dee' }
+  expect(arrivalsAfter(20)).toMatchObject([
+    { serial: 1, from: { id: 'c', name: 'name of c' }, change: 'up', actor, agoMs: 20 },
+    { serial: 2, from: { id: 'b' }, change: 'suspected', actor },
+    { serial: 3, from: { id: 'c' }, change: 'down', actor },
+  ])
+  for (let i = 0; i < 100; i++) core.learn([recordFact(`r${i}`, { inc: 9 })], 'b')
+  expect(arrivalsAfter(0)).toHaveLength(MAX_ARRIVALS)
+  expect(arrivalsAfter(ARRIVAL_MS)).toEqual([])
 })
 
 test('the latest ends come first, and no more than 100 of them', () => {
