@@ -6,12 +6,13 @@ import { recordTerminal, type RecordingOptions } from './recording/terminal-reco
 
 const COMMAND = fileURLToPath(new URL('../cli/index.ts', import.meta.url))
 const SHOP = fileURLToPath(new URL('./recording/shop.ts', import.meta.url))
+const SETUP = fileURLToPath(new URL('./setup.mjs', import.meta.url))
 const DEMO = fileURLToPath(new URL('../examples/premiere.ts', import.meta.url))
 
 const RECORDINGS: Readonly<Record<string, RecordingOptions & { readonly title: string }>> = {
   premiere: {
     title: 'npm start: a mesh comes up, actors meet, the arbiter is killed, a new one is elected',
-    command: `${process.execPath} ${DEMO}`,
+    command: `${process.execPath} ${SETUP} --bundled ${DEMO}`,
     columns: 100,
     rows: 30,
     limitMs: 40_000,

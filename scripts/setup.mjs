@@ -1,8 +1,9 @@
 // @ts-check
 // Installs what the lockfile names when it is missing or stale, and makes sure that the project's own Node is there.
 // Then it runs its arguments on that Node, so that npm scripts need no POSIX shell: node scripts/setup.mjs bench/main.ts
+// With --bundled first, that program loads the library from the bundle, which is built first if a source has changed.
 // Plain JavaScript with no dependency, because it runs before anything is installed, on whatever Node the machine has.
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import { delimiter, dirname, join, relative } from 'node:path'
@@ -202,6 +203,14 @@ function abandon(signal) {
   process.exit(130)
 }
 
+/** Node's options that load the library from the bundle of the present sources; none if it cannot be built. */
+function bundleOptions() {
+  const script = join(root, 'scripts', 'find-bundle.ts')
+  const { status, stdout } = spawnSync(nodeBinary, [script], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] })
+  if (status !== 0) fail('the sources cannot be loaded: see above', '')
+  return stdout.trim() === '' ? [] : ['--import', stdout.trim()]
+}
+
 /**
  * Runs the project's Node, and exits as it does.
  *
@@ -230,4 +239,5 @@ if (!installed() || !nodePlaced()) {
   releaseLock()
   for (const signal of signals) process.off(signal, abandon)
 }
-if (process.argv.length > 2) runOnProjectNode(process.argv.slice(2))
+const [first, ...others] = process.argv.slice(2)
+if (first !== undefined) runOnProjectNode([...(first === '--bundled' ? bundleOptions() : [first]), ...others])

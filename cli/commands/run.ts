@@ -1,9 +1,10 @@
 import { spawn } from 'node:child_process'
-import { existsSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { constants } from 'node:os'
 import { resolve } from 'node:path'
 import { givenStore } from '../../durable/cli/given-store.ts'
 import { hasSignals } from '../../node/system/platform.ts'
+import { bundleOptions } from '../kit/bundle-options.ts'
 import { chooseMesh } from '../kit/mesh/choose-mesh.ts'
 import { openOutput } from '../kit/output/output.ts'
 import { visible } from '../kit/output/text.ts'
@@ -24,7 +25,7 @@ export async function runProgram(
     openOutput(false).note(
       `greenroom: options after the file go to the program, so the mesh is '${visible(mesh)}': to choose another, put --mesh before the file`,
     )
-  const child = spawn(process.execPath, [...nodeOptions(), path, ...args], {
+  const child = spawn(process.execPath, [...bundleOptions(), path, ...args], {
     stdio: 'inherit',
     env: {
       ...process.env,
@@ -49,12 +50,6 @@ export async function runProgram(
   } finally {
     for (const signal of PASSED_ON) process.off(signal, passOn)
   }
-}
-
-/** A program that has the same copy of the library loads it from the bundle, as this command did. */
-function nodeOptions(): string[] {
-  const bundled = new URL('../bundled.mjs', import.meta.url)
-  return existsSync(bundled) ? ['--import', bundled.href] : []
 }
 
 function programAt(file: string): string {

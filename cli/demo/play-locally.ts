@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
 import { currentSignal, openNursery, run, sleep } from '../../index.ts'
+import { bundleOptions } from '../kit/bundle-options.ts'
 import { CommandError, EXIT } from '../kit/command-error.ts'
 import type { Output } from '../kit/output/output.ts'
 import { type ShowOptions, showDashboard } from './show-dashboard.ts'
@@ -53,7 +54,7 @@ async function runHost(args: readonly string[], onUp: () => void): Promise<void>
   const signal = currentSignal()
   signal.throwIfAborted()
   // Detached, so that a terminal's Ctrl-C reaches only the command.
-  const child = spawn(process.execPath, args, {
+  const child = spawn(process.execPath, [...bundleOptions(), ...args], {
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     detached: true,
     windowsHide: true,

@@ -19,8 +19,10 @@ export class Program {
   constructor(name: string, ...args: readonly string[]) {
     this.name = name
     const file = fileURLToPath(new URL('./house.ts', import.meta.url))
+    // It gets this process's Node options, with which `npm start` loads the library from its bundle.
+    const words = [...process.execArgv, file, name, ...args]
     // It ends by itself when the IPC channel closes, so it cannot outlive this process, however that ends.
-    this.#process = spawn(process.execPath, [file, name, ...args], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
+    this.#process = spawn(process.execPath, words, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
     this.ended = once(this.#process, 'exit').catch(() => {})
   }
 
