@@ -126,7 +126,7 @@ function withLinks<Source extends MeshEvent | HistoryEntry>(
   for (const [field, ref] of Object.entries(source)) {
     if (!isRef(ref) || ref.id === '') continue
     // An operator is no member, and so has no page.
-    const link = ACT_TYPES.has(source.type) && field === 'by' ? refOf(ref).name : refOf(ref)
+    const link = ACT_TYPES.has(source.type) && field === 'by' ? refOf(ref).name : refOf(instances.withName(ref))
     // The host stays outside the link, because filters compare a link's name.
     const host = instances.hostOf(ref.id)
     const where = host === undefined ? '' : ` on ${visible(host)}`

@@ -48,10 +48,17 @@ export class InstanceHosts {
     return hostId === undefined ? undefined : (this.#roots.get(hostId)?.name ?? shortId(hostId))
   }
 
-  /** Names an instance with its host, such as `chat on alpha`. Any other actor is returned as it is. */
+  /** Restores the name of a root that the event's source had already forgotten. */
+  withName<Ref extends ActorRef>(actor: Ref): Ref {
+    return actor.name === '' ? { ...actor, name: this.#roots.get(actor.id)?.name ?? '' } : actor
+  }
+
+  /** Names an instance with its host, such as `chat on alpha`. Any other actor only gets {@link withName}. */
   named<Ref extends ActorRef>(actor: Ref): Ref {
     const host = this.hostOf(actor.id)
-    return host === undefined ? actor : { ...actor, name: `${this.#roots.get(actor.id)!.name} on ${host}` }
+    return host === undefined
+      ? this.withName(actor)
+      : { ...actor, name: `${this.#roots.get(actor.id)!.name} on ${host}` }
   }
 
   /** Copies an event or a history entry for display, with each instance {@link named}. */
