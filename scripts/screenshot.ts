@@ -1,19 +1,28 @@
-// Takes the README's pictures: `node scripts/screenshot.ts` writes run.png and dashboard.png to docs/recordings/.
-// It needs Debian's chromium, pngquant and fonts-inter, and an idle Linux machine.
+// Takes the README's pictures: `node scripts/screenshot.ts [run] [stage]` writes them to docs/recordings/.
+// It needs Debian's chromium, pngquant, fonts-inter, iproute2 and nftables, and the superuser on an idle Linux machine.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { setTimeout as delay } from 'node:timers/promises'
-import type { Page } from 'playwright-core'
+import type { Browser, Page } from 'playwright-core'
+import { Stage, STEP_MS } from '../test/cli/demo/support/stage.ts'
 import { launchBrowser } from '../test/support/browser.ts'
+import { eventually } from '../test/support/eventually.ts'
 import { root } from './run-command.ts'
 
-/** Milliseconds for the plots to fill, before and after the election. */
-const PLOT_MS = 25_000
-const ADDRESS = /http:\S+#token=\w+/
+const ADDRESS = /http:\S+#token=\S+/
+const HOSTS = ['alpha', 'beta', 'gamma']
+/** Runs in the page. Stops all animations once a labelled hop is near the middle of its way, and returns whether one is. */
+const PAUSE_HOPS = `(() => {
+  const all = document.getAnimations()
+  const isMidway = ({ effect }) =>
+    effect.target.matches('.hop:has(text)') && Math.abs(effect.getComputedTiming().progress - 0.5) < 0.12
+  if (!all.some(isMidway)) return false
+  for (const one of all) one.pause()
+  return true
+})()`
 
 interface Program extends AsyncDisposable {
   /** The first text that it prints and that matches. */
@@ -21,15 +30,16 @@ interface Program extends AsyncDisposable {
 }
 
 using state = mkdtempDisposableSync(join(tmpdir(), 'greenroom-screenshot-'))
-await using browser = await launchBrowser()
-save('run.png', await pictureOfRun())
-save('dashboard.png', await pictureOfElection())
+const chosen = process.argv.slice(2)
+for (const [name, take] of Object.entries({ run: pictureOfRun, stage: pictureOfStage }))
+  if (chosen.length === 0 || chosen.includes(name)) save(`${name}.png`, await take())
 
 async function pictureOfRun(): Promise<Buffer> {
   await using ride = start(writeLastingRide())
   await ride.printed(/accepted/)
   await using dashboard = start(join(root, 'cli/index.ts'), 'watch', '--web', ':0', '--mesh', 'taxis')
-  await using page = await open(await dashboard.printed(ADDRESS), 1_100)
+  await using browser = await launchBrowser()
+  const page = await open(browser, await dashboard.printed(ADDRESS), 1_100, 850)
   await page.getByRole('link', { name: 'Runs' }).click()
   await page.goto(`${page.url()}?run=ride/17`)
   const tree = page.getByRole('region', { name: 'Run', exact: true })
@@ -49,18 +59,22 @@ function writeLastingRide(): string {
   return file
 }
 
-async function pictureOfElection(): Promise<Buffer> {
-  await using demo = start(join(root, 'examples/premiere.ts'), '--web', '--no-open')
-  await using page = await open(await demo.printed(ADDRESS), 1_440)
-  const whole = page.getByRole('region', { name: 'Actors' }).getByText('17', { exact: true })
-  await whole.waitFor()
-  await delay(PLOT_MS)
-  await page.getByRole('button', { name: 'Kill' }).click()
-  await page.keyboard.press('Enter')
-  await whole.waitFor({ state: 'detached' })
-  await whole.waitFor()
-  await page.mouse.move(0, 0)
-  await delay(PLOT_MS)
+/** Plays the demo on three hosts, pulls the arbiter's plug, and catches a change on its way between the others. */
+async function pictureOfStage(): Promise<Buffer> {
+  using stage = await Stage.open(...HOSTS)
+  for (const name of HOSTS) {
+    await stage.up(name, ['--allow-code'])
+    if (name === HOSTS[0]) await stage.inviteAll(name)
+  }
+  const demo = await stage.start('laptop', ['demo'])
+  await using browser = await stage.launchBrowser()
+  const page = await open(browser, ADDRESS.exec(await demo.waitForLine(ADDRESS, STEP_MS))![0], 1_920, 1_080)
+  await page.getByText('17 actors').waitFor()
+  await page.getByText(/^\d+ calls/).waitFor()
+  await page.getByText('alpha is the arbiter').waitFor()
+  stage.plug('alpha', 'down')
+  await page.getByText('alpha is gone').and(page.getByRole('status')).waitFor()
+  await eventually('a change travels', async () => await page.evaluate<boolean>(PAUSE_HOPS), STEP_MS)
   return await page.screenshot()
 }
 
@@ -87,8 +101,8 @@ function start(...args: string[]): Program {
   }
 }
 
-async function open(address: string, width: number): Promise<Page> {
-  const page = await browser.newPage({ viewport: { width, height: 850 }, colorScheme: 'dark' })
+async function open(browser: Browser, address: string, width: number, height: number): Promise<Page> {
+  const page = await browser.newPage({ viewport: { width, height }, colorScheme: 'dark' })
   page.setDefaultTimeout(120_000)
   await page.goto(address)
   return page

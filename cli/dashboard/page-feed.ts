@@ -8,7 +8,8 @@ import { type ActorView, MeshModel } from '../kit/model/mesh-model.ts'
 import { MAX_ASKED_A_ROUND, type MeshReader } from '../kit/model/mesh-reader.ts'
 import { FEATURE_POLLS } from '../feature-views/features.ts'
 import { actorDetail } from './actor-rows.ts'
-import type { ActorDetail, Focus, MeshStatus, TimelineRow } from '../kit/routes/messages.ts'
+import type { ActorDetail, Focus, Gossip, MeshStatus, TimelineRow } from '../kit/routes/messages.ts'
+import { gossipPoll } from './gossip-poll.ts'
 import { MachineNames } from './machine-names.ts'
 import { eventRow } from './timeline-rows.ts'
 
@@ -34,6 +35,7 @@ export class PageFeed {
   readonly names: MachineNames = new MachineNames()
   readonly #functions = new Map<string, readonly FunctionDescription[]>()
   readonly #viewers: ReadonlyMap<string, Viewer>
+  readonly #gossipPoll = gossipPoll(() => this.#viewers.values().some(({ focus }) => focus.gossip))
   readonly #intervalMs: number
   readonly #scope = new CancelScope()
   readonly #stopped: Promise<void>
@@ -57,6 +59,11 @@ export class PageFeed {
       .map((event) => eventRow(event, this.model.repeat(event), this.model.instances))
   }
 
+  gossip(): Gossip | undefined {
+    const gossip = this.model.polled(this.#gossipPoll)
+    return gossip && { ...gossip, hops: gossip.hops.map((hop) => ({ ...hop, actor: this.names.named(hop.actor) })) }
+  }
+
   pollSoon(): void {
     this.#feed?.pollSoon()
   }
@@ -75,7 +82,7 @@ export class PageFeed {
         const onChange = (): void => this.#notify()
         this.#feed = new MeshFeed(meshView, {
           intervalMs: this.#intervalMs,
-          polls: FEATURE_POLLS,
+          polls: [...FEATURE_POLLS, this.#gossipPoll],
           onFailure: 'throw',
           onChange,
         })

@@ -89,6 +89,7 @@ export class PageStream implements Viewer {
         status,
         arbiter: arbiter && { ...names.named(refOf(arbiter)), term: arbiter.term, provisional: arbiter.provisional },
         links: linksOf(model),
+        gossip: (this.focus.gossip === true ? this.#feed.gossip() : undefined) ?? null,
         ...featureFields((fields) => fields.update?.(model)),
         events: events
           .slice(-LATEST_EVENTS)

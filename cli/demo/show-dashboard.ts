@@ -21,14 +21,15 @@ interface Shown extends ShowOptions {
   readonly browserEnv: NodeJS.ProcessEnv
 }
 
-/** Serves the dashboard and opens it, until it is cancelled. */
+/** Serves the dashboard and opens its stage, until it is cancelled. */
 export async function showDashboard({ address, open, mesh, act, browserEnv }: Shown, output: Output): Promise<void> {
   await using dashboard = await serveDashboard(address, { mesh, act, intervalMs: INTERVAL_MS })
-  await output.line(`the dashboard is at ${dashboard.url}`)
+  const url = `${dashboard.url}/stage`
+  await output.line(`the dashboard is at ${url}`)
   await output.line('Ctrl-C ends the demo')
-  const failure = open ? await openBrowser(dashboard.url, browserEnv) : undefined
+  const failure = open ? await openBrowser(url, browserEnv) : undefined
   if (failure !== undefined) {
-    const { port, host } = new URL(dashboard.url)
+    const { port, host } = new URL(url)
     output.note(
       `no browser was opened (${failure}): open the address yourself, from elsewhere with 'ssh -L ${port}:${host}'`,
     )

@@ -136,7 +136,7 @@ async function spawned(child: ChildProcess): Promise<void> {
   await promise
 }
 
-function stopWithTest(stop: () => Promise<void>): void {
+export function stopWithTest(stop: () => Promise<void> | void): void {
   try {
     onTestFinished(stop)
   } catch {

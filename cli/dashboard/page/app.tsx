@@ -21,7 +21,7 @@ export function App(): VNode {
   const close = (): void => showOverlay(undefined)
   return (
     <>
-      <Header />
+      {(view !== 'stage' || actors.value.size === 0 || isLocked) && <Header />}
       {isLocked ? (
         <main>
           <Locked />

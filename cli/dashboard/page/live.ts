@@ -2,6 +2,7 @@
 import { effect, signal } from '@preact/signals'
 import { type Focus, MAX_VISIBLE_ACTORS, PAGE_HEARTBEAT_MS, type Update } from '../../kit/routes/messages.ts'
 import { post, request } from '../../kit/page/request.ts'
+import { route } from '../../kit/page/route.ts'
 import { applyUpdate, connection, hello, openedId, refusal } from '../../kit/page/state.ts'
 import { token } from '../../kit/page/stored.ts'
 
@@ -66,7 +67,7 @@ let reporting: Promise<unknown> = Promise.resolve()
 function reportFocus(page: string, actor: string | undefined): () => void {
   let sent = ''
   const report = (): void => {
-    const focus: Focus = { page, actor, visible: visibleActors() }
+    const focus: Focus = { page, actor, visible: visibleActors(), gossip: route.peek().view === 'stage' }
     if (sent === JSON.stringify(focus)) return
     sent = JSON.stringify(focus)
     reporting = reporting

@@ -1,5 +1,6 @@
 import type { PageView } from '../../kit/page/feature-page.ts'
 import { FEATURE_PAGES } from './features.ts'
+import { Stage } from './stage/stage.tsx'
 import { ActorList } from './views/actor-list.tsx'
 import { History } from './views/history.tsx'
 import { Overview } from './views/overview.tsx'
@@ -12,4 +13,5 @@ export const VIEWS: readonly PageView[] = [
   { path: 'pools', label: 'Pools & services', Page: Patterns },
   { path: 'history', label: 'History', Page: History },
   ...FEATURE_PAGES.flatMap(({ view }) => view ?? []),
+  { path: 'stage', label: 'Stage', Page: Stage },
 ]

@@ -32,7 +32,9 @@ export function choose(choices: Choices): void {
 function readAddress(): void {
   if (location.hash.startsWith('#token=')) {
     takeToken(location.hash)
-    history.replaceState(null, '', hrefWith({}))
+    // A view may follow the token, as in #token=…/stage.
+    const [, first] = location.hash.split('/')
+    history.replaceState(null, '', first ? href(first) : hrefWith({}))
   }
   const [, view = '', query] = /^#\/([^?]*)\??(.*)$/.exec(location.hash) ?? []
   const choices = Object.fromEntries(new URLSearchParams(query))

@@ -91,7 +91,8 @@ export function applyUpdate(update: Update): void {
 }
 
 function applyArbiter(next: Update['arbiter']): void {
-  if (next && arbiter.value !== undefined && next.id !== arbiter.value?.id)
+  // The stage tells of an election itself.
+  if (next && arbiter.value !== undefined && next.id !== arbiter.value?.id && route.value.view !== 'stage')
     notify(`${nameWithHost(next)} was elected arbiter in term ${next.term}`, 'arbiter')
   arbiter.value = next
 }

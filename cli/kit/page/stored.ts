@@ -21,7 +21,7 @@ export function toggleTheme(): void {
 
 /** Takes the token from a printed address, or from the token alone. */
 export function takeToken(text: string): void {
-  token.value = /(?:token=|^)(\w+)\W*$/.exec(text.trim())?.[1] ?? ''
+  token.value = /(?:token=|^)(\w+)(?:\/\w+)?\W*$/.exec(text.trim())?.[1] ?? ''
 }
 
 function keep(key: string, value: Signal<string>): void {

@@ -58,6 +58,24 @@ export interface TreeLink {
   readonly bytes: number
 }
 
+/** The standing connections between roots, and the changes that have crossed them in the last seconds. */
+export interface Gossip {
+  readonly connections: readonly (readonly [string, string])[]
+  /** Newest first. */
+  readonly hops: readonly Hop[]
+}
+
+/** A change that one root has first heard from another. */
+export interface Hop {
+  readonly id: string
+  readonly from: string
+  readonly to: string
+  readonly change: 'up' | 'updated' | 'down' | 'suspected'
+  readonly actor: Ref
+  /** The hops that the change had made before it reached `from`. */
+  readonly hopsBefore: number
+}
+
 export interface ActorDetail {
   readonly id: string
   readonly logLevel: string
@@ -129,6 +147,8 @@ export interface Update {
   /** With `reset`, `set` lists every actor. */
   actors?: { readonly reset: boolean; readonly set: readonly ActorRow[]; readonly remove: readonly string[] }
   links?: readonly TreeLink[]
+  /** Null unless the page's focus asks for it. */
+  gossip?: Gossip | null
   /** The latest events, newest first. */
   events?: readonly TimelineRow[]
   detail?: ActorDetail | null
@@ -140,6 +160,8 @@ export interface Focus {
   readonly page: string
   readonly actor?: string | undefined
   readonly visible: readonly string[]
+  /** Whether the page draws gossip. */
+  readonly gossip?: boolean | undefined
 }
 
 export const ACTS = ['cancel', 'drain', 'kill', 'level'] as const

@@ -12,7 +12,12 @@ const MAX_DASHBOARD_BODY_BYTES = 64 * 1024
 
 const text = option.string()
 
-export const FOCUS: OptionTypes<Focus> = { page: text, actor: text, visible: option.list(text, MAX_VISIBLE_ACTORS) }
+export const FOCUS: OptionTypes<Focus> = {
+  page: text,
+  actor: text,
+  visible: option.list(text, MAX_VISIBLE_ACTORS),
+  gossip: option.boolean,
+}
 export const WHY: OptionTypes<{ readonly actor: string }> = { actor: text }
 export const ACT: OptionTypes<ActRequest> = {
   act: option.oneOf(ACTS),

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { serveDashboard } from '../../../cli/dashboard/server.ts'
 import { observeMesh } from '../../../index.ts'
 import { hasChromium, launchBrowser } from '../../support/browser.ts'
-import { startProgram } from '../../support/program.ts'
+import { type Program, startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { idOf, LargeMesh } from './support/large-mesh.ts'
 import { openPage } from './support/open-page.ts'
@@ -41,6 +41,34 @@ describe.skipIf(!hasChromium)('the dashboard in Chromium', () => {
     await page.setViewportSize({ width: 360, height: 700 })
     for (const table of await page.locator('table').all()) expect((await table.boundingBox())!.width).toBeLessThan(360)
     expect(await page.context().cookies()).toEqual([])
+  })
+
+  test('the stage draws connections and a travelling change, and tells a loss and a return by name', async () => {
+    await using browser = await launchBrowser()
+    const startRoot = async (name: string): Promise<Program> => {
+      const root = await startProgram(troupe, { args: ['hall', '1', name] })
+      await root.waitForLine('is ready')
+      return root
+    }
+    await using _alpha = await startRoot('alpha')
+    await using _beta = await startRoot('beta')
+    await using dashboard = await serveDashboard(':0', { mesh: 'hall', act: false, intervalMs: 250 })
+    const page = await openPage(browser, `${dashboard.url}/stage`)
+    const news = page.getByRole('status', { name: 'News' })
+    const connections = page.locator('svg .connection')
+    await connections.waitFor({ state: 'attached' })
+    expect(page.url()).toMatch(/#\/stage$/)
+
+    await using third = await startRoot(MARKUP)
+    const hop = page.locator('svg .hop', { hasText: /^<i id=.* is up$/ }).first()
+    await Promise.all([shows(news, `${MARKUP} has joined`), hop.waitFor({ state: 'attached' })])
+    await connections.nth(2).waitFor({ state: 'attached' })
+    third.kill()
+    await shows(news, `${MARKUP} is gone`)
+    expect([await page.locator('.node.gone').count(), await connections.count()]).toEqual([1, 1])
+    await using _again = await startRoot(MARKUP)
+    await shows(news, `${MARKUP} is back`)
+    expect(await page.locator('.bad, #markup').count()).toBe(0)
   })
 
   test('draws an instance in its host, and as a root of its own without one', async () => {

@@ -74,8 +74,12 @@ describe.skipIf(!hasChromium || whyNoNetwork() !== undefined)('greenroom demo, i
     ).trim()
     const others = [...roots.keys()].filter((name) => name !== arbiter)
     const successor = `(${others.join('|')}|demo@laptop)`
+    const hall = await openPage(browser, `${await addressOf(demo)}/stage`)
+    const news = hall.getByRole('status', { name: 'News' })
+    await hall.locator('svg .connection').nth(5).waitFor({ state: 'attached' })
     stage.plug(arbiter, 'down')
-    await shows(region(page, 'Mesh'), /^(silent|suspect|gone)$/)
+    const loss = shows(news, `${arbiter} is gone`)
+    await Promise.all([loss, shows(region(page, 'Mesh'), /^(silent|suspect|gone)$/)])
     await takePicture(page, '2-during')
     await shows(region(page, 'Arbiter'), new RegExp(successor))
     await shows(region(page, 'Latest events'), new RegExp(`^${successor} is the arbiter`))
@@ -86,6 +90,8 @@ describe.skipIf(!hasChromium || whyNoNetwork() !== undefined)('greenroom demo, i
     await takePicture(page, '4-after')
 
     stage.plug(arbiter, 'up')
+    await shows(news, `${arbiter} is back`)
+    expect(await hall.locator('.bad').count()).toBe(0)
     await showsWork(page, arbiter)
     await takePicture(page, '5-back')
     await interrupt(demo)
@@ -152,6 +158,9 @@ describe.skipIf(!hasChromium || whyNoNetwork() !== undefined)('greenroom demo, i
     await using browser = await stage.launchBrowser()
     const page = await openPage(browser, await addressOf(demo))
     await showsWork(page, 'released', 'guarded')
+    await page.keyboard.press('8')
+    // Every pair of the five roots is connected. Only the old releases can report the connection between them.
+    await page.locator('svg .connection').nth(9).waitFor({ state: 'attached' })
     expect(stage.pids('closed')).toEqual([closed.pid])
 
     guarded.kill('SIGTERM')
@@ -172,6 +181,8 @@ describe.skipIf(!hasChromium || whyNoNetwork() !== undefined)('greenroom demo, i
       const demo = await startDemo(stage)
       const url = await pollSlowly('a browser is opened', () => readFileSync(opened, 'utf8').trim(), STEP_MS)
       const page = await openPage(browser, url)
+      await region(page, 'Stage').getByRole('button', { name: 'Kill the arbiter' }).waitFor()
+      await page.keyboard.press('1')
       await showsWork(page, 'lyric', 'odeon', 'rex', 'roxy')
       await takePicture(page, 'local')
       await browser.close()

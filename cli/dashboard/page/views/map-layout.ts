@@ -32,8 +32,6 @@ export function layOut(all: readonly Host[], width: number): MapLayout {
   const hasTrees = length <= MAX_HOSTS_WITH_TREES && width >= MIN_WIDTH_WITH_TREES
   const isDense = length > (width >= MIN_WIDTH_WITH_TREES ? 10 : 6)
   const height = Math.max(300, Math.min(width, isDense ? 540 : length > 4 ? 460 : 390))
-  const angles = all.map((_, index) => ((2 * index - 1) / length - 0.5) * Math.PI)
-  const [xs, ys] = [angles.map(Math.cos), angles.map(Math.sin)]
   const ry = height / 2 - (length > 4 && !isDense ? 72 : 88)
   const rx = Math.max(40, Math.min(width / 2 - (hasTrees ? TREE_WIDTH : 88), isDense ? ry * 1.35 : 320))
   const spacing = (2 * Math.PI * Math.min(rx, ry)) / length
@@ -42,10 +40,17 @@ export function layOut(all: readonly Host[], width: number): MapLayout {
     radius: Math.max(2, Math.min(isDense ? 14 : 25, spacing * 0.32)),
     treeRows: !hasTrees ? 0 : length <= 2 ? 13 : length <= 4 ? 6 : 5,
     labels: !isDense ? 'below' : spacing >= 11 ? 'radial' : 'none',
-    hosts: all
-      .toSorted((a, b) => byName(a.root, b.root))
-      .map((host, i) => ({ ...host, angle: angles[i]!, x: rx * stretched(xs, i), y: ry * stretched(ys, i) })),
+    hosts: placeOnRing(all, rx, ry),
   }
+}
+
+/** Places roots by name on an ellipse with these radii. */
+export function placeOnRing(all: readonly Host[], rx: number, ry: number): PlacedHost[] {
+  const angles = all.map((_, index) => ((2 * index - 1) / all.length - 0.5) * Math.PI)
+  const [xs, ys] = [angles.map(Math.cos), angles.map(Math.sin)]
+  return all
+    .toSorted((a, b) => byName(a.root, b.root))
+    .map((host, i) => ({ ...host, angle: angles[i]!, x: rx * stretched(xs, i), y: ry * stretched(ys, i) }))
 }
 
 /** Scales a value so that all of them fill -1 to 1. A few roots would otherwise sit off centre. */
@@ -62,4 +67,10 @@ export function curveBetween(a: Point, b: Point): { readonly path: string; reado
   const t = !crosses ? 0.5 : a.y < b.y ? 0.69 : 0.31
   const at = (axis: 'x' | 'y'): number => (1 - t) ** 2 * a[axis] + 2 * t * (1 - t) * bend[axis] + t ** 2 * b[axis]
   return { path: `M${a.x} ${a.y}Q${bend.x} ${bend.y} ${b.x} ${b.y}`, label: { x: at('x'), y: at('y') } }
+}
+
+/** Shortens a name in the middle, because names of roots and workers often differ only at the end. */
+export function fit(text: string, most: number): string {
+  const letters = Array.from(text)
+  return letters.length <= most ? text : `${letters.slice(0, most - 5).join('')}…${letters.slice(-4).join('')}`
 }

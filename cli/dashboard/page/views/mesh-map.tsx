@@ -7,7 +7,7 @@ import { Card, useWidth } from '../../../kit/page/parts/basics.tsx'
 import { ICONS } from '../../../kit/page/parts/icon.tsx'
 import { href } from '../../../kit/page/route.ts'
 import { actors, arbiter, departed, departedHosts, hosts, links, nameWithHost } from '../../../kit/page/state.ts'
-import { curveBetween, layOut, type MapLayout, type PlacedHost, type Point, TREE_WIDTH } from './map-layout.ts'
+import { curveBetween, fit, layOut, type MapLayout, type PlacedHost, type Point, TREE_WIDTH } from './map-layout.ts'
 import { bytesOf, linksBetween } from './map-links.ts'
 
 const MAX_DRAWN_LINKS = 150
@@ -240,10 +240,4 @@ function Tree({ host: { root, tree, x: hostX }, rows }: { host: PlacedHost; rows
       )}
     </>
   )
-}
-
-/** Shortens a name in the middle, because names of roots and workers often differ only at the end. */
-function fit(text: string, most: number): string {
-  const letters = Array.from(text)
-  return letters.length <= most ? text : `${letters.slice(0, most - 5).join('')}…${letters.slice(-4).join('')}`
 }

@@ -29,8 +29,15 @@ export async function postAct(path: string, request: object): Promise<boolean> {
   }
 }
 
+interface StopButtonProps {
+  readonly actor: ActorRow
+  readonly how: Stop
+  /** The button's text. Default: the verb. */
+  readonly label?: string
+}
+
 /** A button that stops an actor after a confirmation. A read-only dashboard has none. */
-export function StopButton({ actor, how }: { actor: ActorRow; how: Stop }): VNode | null {
+export function StopButton({ actor, how, label: text }: StopButtonProps): VNode | null {
   // The dialog keeps its actor, even if the button's changes meanwhile.
   const [target, setTarget] = useState<ActorRow>()
   const [isBusy, setBusy] = useState(false)
@@ -51,7 +58,7 @@ export function StopButton({ actor, how }: { actor: ActorRow; how: Stop }): VNod
         disabled={isBusy || !isLive.value}
         onClick={() => setTarget(actor)}
       >
-        {label}
+        {text ?? label}
         {isBusy && '…'}
       </button>
       {target && (

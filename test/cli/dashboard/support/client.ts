@@ -9,7 +9,7 @@ interface Live extends Disposable {
   readonly updates: readonly Update[]
   /** Waits for an update, past or to come, for which `pick` returns something. */
   next<T>(pick: (update: Update) => T): Promise<NonNullable<T>>
-  focus(actor: string): Promise<void>
+  focus(actor: string | undefined, gossip?: boolean): Promise<void>
 }
 
 /** Sends the requests of a page to the dashboard at a printed address. Unlike `fetch`, it can set any header. */
@@ -42,7 +42,7 @@ export class Client {
     return {
       updates,
       next,
-      focus: async (actor) => void (await this.send('POST /focus', { page, actor, visible: [] })),
+      focus: async (actor, gossip) => void (await this.send('POST /focus', { page, actor, visible: [], gossip })),
       [Symbol.dispose]: () => void response.destroy(),
     }
   }

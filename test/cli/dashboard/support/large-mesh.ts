@@ -1,4 +1,5 @@
 import { MeshView } from '../../../../cli/kit/mesh/mesh-view.ts'
+import { LOOK } from '../../../../discovery/shell/builtins.ts'
 import { type DiscoverySnapshot, type MemberSnapshot, type MeshObserver, sleep } from '../../../../index.ts'
 
 /** A stand-in for a mesh that is too large to run in a test. It counts what is asked of it. */
@@ -10,6 +11,10 @@ export class LargeMesh {
   readonly failures = new Map<string, Error>()
   /** Sent before the log lines. */
   readonly gaps: object[] = []
+  /** By root. The others answer as a release that has none. */
+  readonly arrivals = new Map<string, DiscoverySnapshot['arrivals']>()
+  /** How many snapshots the roots were asked for. */
+  looks = 0
   observers = 0
   logLines = 0
   readonly #hosts: number
@@ -46,7 +51,7 @@ export class LargeMesh {
       gate: members[0],
       snapshot: async () => snapshot,
       portal: (member: MemberSnapshot) => ({
-        call: async () => this.#vitals(member),
+        call: async (id: string) => (id === LOOK.id ? this.#look(member) : this.#vitals(member)),
         ping: async () => 1,
         describe: async () => [],
       }),
@@ -68,6 +73,19 @@ export class LargeMesh {
     }
     this.observers += 1
     return new MeshView(observer as unknown as MeshObserver, snapshot, members)
+  }
+
+  /** The roots form a ring, and each is linked to its children too. */
+  #look({ id }: MemberSnapshot): object {
+    this.looks += 1
+    if (this.failures.has(id)) throw this.failures.get(id)!
+    const roots = this.members.filter(({ parent }) => parent === null)
+    const place = roots.findIndex((root) => root.id === id)
+    const neighbours = [roots.at(place - 1), roots[(place + 1) % roots.length]]
+    return {
+      links: [...neighbours, ...this.members.filter(({ parent }) => parent === id)],
+      arrivals: this.arrivals.get(id),
+    }
   }
 
   #vitals(member: MemberSnapshot): object {

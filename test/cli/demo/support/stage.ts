@@ -1,7 +1,6 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Browser } from 'playwright-core'
-import { onTestFinished } from 'vitest'
 import { type Machines, startMachines } from '../../../hosts/support/machines.ts'
 import type { Host } from '../../../hosts/support/network.ts'
 import { COMMAND } from '../../../package/support/on-node.ts'
@@ -9,13 +8,13 @@ import { launchBrowser } from '../../../support/browser.ts'
 import { fixtureSource } from '../../../support/fixture-source.ts'
 import { newProject } from '../../../support/installed.ts'
 import { ROOT_IS_UP } from '../../../support/lines.ts'
-import { type Program, startProgram } from '../../../support/program.ts'
+import { type Program, startProgram, stopWithTest } from '../../../support/program.ts'
 
 /** Timeout for a step, in milliseconds on an idle machine. */
 export const STEP_MS = 60_000
 
 /** Machines with the installed package and host names of their own, in mesh `studio`. They end with the test. */
-export class Stage {
+export class Stage implements Disposable {
   readonly machines: Machines
   /** The value of `BROWSER` for later commands. */
   opener: string | undefined
@@ -31,10 +30,13 @@ export class Stage {
     this.#names = names
     this.#project = project
     this.machines = startMachines(names.length)
-    onTestFinished(() => {
-      this.machines[Symbol.dispose]()
-      rmSync(project, { recursive: true, force: true })
-    })
+    stopWithTest(() => this[Symbol.dispose]())
+  }
+
+  /** For a script, which has no test to end with. */
+  [Symbol.dispose](): void {
+    this.machines[Symbol.dispose]()
+    rmSync(this.#project, { recursive: true, force: true })
   }
 
   host(name: string): Host {
