@@ -1,13 +1,13 @@
 // The last step of a nursery: ending the calls, streams and contexts that its code has left open.
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { types } from 'node:util'
-import { areaLog, warnOfSlowness } from '../node/actor/log.ts'
+import { warnOfSlowness } from '../node/actor/log.ts'
 import { isOwnFailure, logLostError } from '../node/actor/lost-errors.ts'
+import { warnOften } from '../node/actor/warn-rarely.ts'
 import { RemoteActorError } from '../node/errors/errors.ts'
-import { isObject } from '../node/errors/is-error.ts'
 import type { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { isAnyCancellationError } from '../node/scopes/cancellation-errors.ts'
-import { dependenciesOf, OpenCall, OpenResource, type OpenWork, type WorkList } from '../node/scopes/open-work.ts'
+import { OpenCall, OpenResource, type OpenWork, type WorkList } from '../node/scopes/open-work.ts'
+import { ReturnedWork } from './returned-work.ts'
 import { listWork } from './runtime/unfinished-work.ts'
 
 /** A warning names the calls for which a nursery has waited this long after its body and children. @limit Internal */
@@ -52,19 +52,17 @@ export class InnerNursery extends OpenResource {
  */
 export async function endOpenWork(nursery: EndingNursery, returned: unknown): Promise<void> {
   const { work, scope } = nursery
-  const handles = handlesIn(returned)
-  const left = (): OpenWork[] => work.all().filter(({ handle }) => scope.cancelled || !handles.has(handle))
+  const kept = new ReturnedWork(returned, work.all())
+  const unreturned = (): OpenWork[] => work.all().filter((one) => scope.cancelled || !kept.includes(one))
+  const left = (): OpenWork[] => unreturned().filter((one) => scope.cancelled || !kept.mayInclude(one))
   const calls = left().filter((one) => one instanceof OpenCall)
   const callsEnded = waitForCalls(nursery, calls)
   await closeUnused(nursery, left)
   await callsEnded
   // A call may have been reading a stream, or opening a context.
   await closeUnused(nursery, left)
-  warnOfMoved(nursery, left())
-  for (const one of work.all()) {
-    one.unlink()
-    work.outer?.add(one)
-  }
+  warnOfMoved(nursery, unreturned())
+  work.passOn()
 }
 
 async function waitForCalls({ name, scope }: EndingNursery, calls: readonly OpenCall[]): Promise<void> {
@@ -110,31 +108,15 @@ async function close({ name, scope }: EndingNursery, resource: OpenResource): Pr
   }
 }
 
-function warnOfMoved({ name }: EndingNursery, moved: readonly OpenWork[]): void {
+function warnOfMoved({ name, scope }: EndingNursery, moved: readonly OpenWork[]): void {
   if (moved.length === 0) return
-  const cure = "Await the code that uses it, run that with nursery.start, or return it from the nursery's body"
+  const cure = "Await the code that uses it, run that with nursery.start, or return it itself from the nursery's body"
   const what = describeAll(moved)
-  areaLog('nursery').warn(`${name} has ended, but ${what} is still in use, and goes on in the enclosing block. ${cure}`)
+  const message = `${name} has ended, but ${what} is still in use, and goes on in the enclosing block. ${cure}`
+  warnOften(scope.top, 'nursery', message)
 }
 
 function describeAll(work: readonly OpenWork[]): string {
   const alike = Map.groupBy(work, ({ what }) => what)
   return listWork(Array.from(alike, ([what, { length }]) => (length === 1 ? what : `${what} (${length} times)`)))
-}
-
-/** The objects in a value, through plain arrays and objects, and those on which they depend. It runs no user code. */
-function handlesIn(value: unknown): ReadonlySet<unknown> {
-  // A Set iterates over later additions too, and stops cycles.
-  const found = new Set(isObject(value) ? [value] : [])
-  for (const one of found)
-    for (const part of [...dependenciesOf(one), ...fieldsOf(one)]) if (isObject(part)) found.add(part)
-  return found
-}
-
-function fieldsOf(object: object): unknown[] {
-  if (types.isProxy(object)) return []
-  const prototype: unknown = Object.getPrototypeOf(object)
-  // Comparing with `Object.prototype` would fail in another realm, as under jest.
-  const isPlain = Array.isArray(object) || prototype === null || Object.getPrototypeOf(prototype) === null
-  return isPlain ? Object.values(Object.getOwnPropertyDescriptors(object)).map(({ value }) => value as unknown) : []
 }

@@ -9,7 +9,7 @@ import { LazyState } from '../../nursery/runtime/runtime-state.ts'
 import type { Member } from '../../patterns/service/member.ts'
 import { actingUser } from '../../rpc/access/users.ts'
 import { type Layered, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
-import { CallScope } from '../../rpc/caller/call-scope.ts'
+import { CallScope, isUsersCall } from '../../rpc/caller/call-scope.ts'
 import { CALL_BY_ID } from '../../rpc/caller/portal.ts'
 import { refusesFunction, wasRefused } from '../../rpc/caller/refusals.ts'
 import { atCallSite } from '../../rpc/codec/call-site.ts'
@@ -122,14 +122,15 @@ export class EntityClient {
 
   async #call({ kind, key, path }: Target, request: CallRequest, options: Options): Promise<unknown> {
     const { name, args, parent, starter, startOrder } = request
-    const { signals, timeoutMs = ENTITY_CALL_MS } = options
+    const { signals, timeoutMs = ENTITY_CALL_MS, graceMs } = options
     const functionId = `${kind}#${name}`
     const chain = parent?.chainTo(path) ?? []
     const callId = newId()
     const replicas = this.directory.replicasOf(kind)
     // The error of a nested call may reach a guest or a user, who must not learn which keys a function calls.
     const doing = parent === undefined ? `calling ${functionId} of ${showKey(key)}` : `calling ${functionId}`
-    const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, doing)
+    const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs, graceMs }, doing)
+    scope.isUsers = isUsersCall(functionId, scope.opener)
     scope.key = key
     const attempts = new Attempts(replicas, purposeOf(functionId, scope), key, scope)
     // docs/internals/commit-once.md explains how rounds and repeats make a call commit once.

@@ -1,7 +1,7 @@
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, renamedTo } from '../../node/input/read-options.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { type Layered, layerOptions } from '../../rpc/caller/call-options.ts'
+import { graceType, type Layered, layerOptions } from '../../rpc/caller/call-options.ts'
 import { copyArguments } from '../../rpc/caller/request.ts'
 import { isPlain } from '../../rpc/codec/transferable.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
@@ -23,6 +23,7 @@ const CALL_OPTIONS: OptionTypes<EntityCallOptions> = {
   signal: option.signal,
   id: idType,
   fresh: option.boolean,
+  graceMs: graceType,
 }
 
 /** The handle of one key. */
@@ -49,11 +50,15 @@ export class Handle<State> implements Entity<State> {
     return "an entity's handle (send its key, and call get(key) there)"
   }
 
-  async run<Args extends unknown[], Result>(
+  run<Args extends unknown[], Result>(
     fn: EntityFunction<State, Args, Result>,
     ...args: Args
   ): Promise<Awaited<Result>> {
-    return (await this.call(this.#kind.nameOf(fn), args)) as Awaited<Result>
+    try {
+      return this.call(this.#kind.nameOf(fn), args) as Promise<Awaited<Result>>
+    } catch (error) {
+      return Promise.reject(error)
+    }
   }
 
   call(name: string, args: readonly unknown[]): Promise<unknown> {

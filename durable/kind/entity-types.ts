@@ -120,6 +120,8 @@ export interface EntityCallOptions {
    * this. Default: false, so a repeat gets the result of the first run, and changes nothing.
    */
   readonly fresh?: boolean
+  /** Milliseconds that a cancel waits for the function's clean-up, before it goes on with a warning. Default: 1,000. */
+  readonly graceMs?: number
 }
 
 /** Options for `list`. */

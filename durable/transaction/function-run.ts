@@ -1,4 +1,5 @@
 import { areaLog } from '../../node/actor/log.ts'
+import { logLostError } from '../../node/actor/lost-errors.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
@@ -101,9 +102,12 @@ export class FunctionRun {
 
   /** Records an error as the call's outcome. @throws Cancelled if the call itself is cancelled */
   fail(error: unknown): void {
+    const isCancel = isAnyCancellationError(error)
+    // The caller gets only the cancel. A timer's failure is reported with its attempt.
+    if (this.#scope.cancelled && !isCancel && this.call.timer === undefined)
+      logLostError(`${this.call.kind.name}#${this.call.name} has failed after its cancel`, error, this.#scope)
     this.#scope.throwIfCancelled()
     // The caller would take a cancel for this replica's end, and repeat the call.
-    const isCancel = isAnyCancellationError(error)
     this.failure = { error: isCancel ? new Error(`${this.call.name} was cancelled`, { cause: error }) : error }
   }
 

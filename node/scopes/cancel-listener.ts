@@ -26,7 +26,8 @@ export abstract class CancelListener {
     return this.#first !== undefined
   }
 
-  protected listeners(): CancelListener[] {
+  /** Its own listeners, if it is a scope. */
+  protected get inner(): CancelListener[] {
     const all: CancelListener[] = []
     for (let listener = this.#first; listener !== undefined; listener = listener.#after) all.push(listener)
     return all
@@ -34,10 +35,10 @@ export abstract class CancelListener {
 
   /** Calls {@link onDeadlineMoved} of the listeners, also in nested scopes. */
   protected announceDeadline(): void {
-    const pending = this.listeners()
+    const pending = this.inner
     for (const listener of pending) {
       listener.onDeadlineMoved()
-      for (let inner = listener.#first; inner !== undefined; inner = inner.#after) pending.push(inner)
+      for (const nested of listener.inner) pending.push(nested)
     }
   }
 

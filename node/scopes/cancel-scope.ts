@@ -3,10 +3,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CancelCallback, CancelListener } from './cancel-listener.ts'
 import type { WorkList } from './open-work.ts'
 import { SavedContext } from './saved-context.ts'
-import { SignalLink } from './signal-link.ts'
 import { Cancelled } from '../errors/errors.ts'
 import { tracing } from './tracing.ts'
 import { afterHolds } from './holds.ts'
+import { WeakLink } from './weak-link.ts'
 
 const ambient = new AsyncLocalStorage<CancelScope | undefined>()
 let processScope: CancelScope | undefined
@@ -134,7 +134,7 @@ export class CancelScope extends CancelListener {
 
   /** Whether anything waits for a cancel. */
   get hasListeners(): boolean {
-    return this.listeners().some((listener) => !(listener instanceof SignalLink))
+    return this.inner.some((one) => !(one instanceof WeakLink) || (one.scope as CancelScope | undefined)?.hasListeners)
   }
 
   /** The nearest deadline of this scope and those above it, on the clock of its process, or `Infinity`. */
@@ -262,18 +262,12 @@ export class CancelScope extends CancelListener {
     this.#parent = heir
     this.#beside = undefined
     this.#heir = heir
-    if (this.#controller !== undefined) heir.link(new SignalLink(this.#controller))
-    if (this.isListenedTo) this.#passListenersOn(heir)
-  }
-
-  #passListenersOn(heir: CancelScope): void {
+    if (this.#controller === undefined && !this.isListenedTo) return
     const { reason } = heir
-    // A shield has kept this cancel from them.
-    if (reason !== undefined) return this.notifyAll(reason)
-    for (const listener of this.listeners()) {
-      listener.unlink()
-      heir.link(listener)
-    }
+    if (reason === undefined) return heir.link(new WeakLink(this, this.#controller?.signal))
+    // A shield has kept this cancel from its listeners.
+    this.#markCancelled(reason)
+    this.notifyAll(reason)
   }
 
   protected override onCancelled(reason: Cancelled): void {

@@ -46,7 +46,7 @@ export abstract class OpenResource extends OpenWork {
   abstract close(nursery: string): Promise<void>
 }
 
-/** The open work of one nursery. */
+/** The open work of one nursery, or of an operator in it. */
 export class WorkList extends CancelListener {
   /** The list of the enclosing nursery. */
   readonly outer: WorkList | undefined
@@ -71,8 +71,17 @@ export class WorkList extends CancelListener {
     this.#isClosed = true
   }
 
+  /** Closes the list, and moves its work to the enclosing one. */
+  passOn(): void {
+    this.close()
+    for (const work of this.all()) {
+      work.unlink()
+      this.add(work)
+    }
+  }
+
   all(): OpenWork[] {
-    return this.listeners() as OpenWork[]
+    return this.inner as OpenWork[]
   }
 
   protected override onCancelled(): void {}

@@ -1,12 +1,13 @@
+import { logLostError } from '../../node/actor/lost-errors.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { noteBlockEnd } from '../../node/scopes/block-ends.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
-import { dependOn } from '../../node/scopes/open-work.ts'
+import { dependOn, WorkList } from '../../node/scopes/open-work.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { Fifo } from '../../node/async/fifo.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
-import { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
 import { addObservableInterop } from '../../rpc/streams/observable.ts'
+import { returnMsOf } from '../../rpc/streams/stream-sources.ts'
 import { StreamUsage } from '../../rpc/streams/stream-usage.ts'
 import { isClosingError, openSource, type Source, type SourceReader } from './open-source.ts'
 
@@ -15,11 +16,14 @@ export type Next<R> = IteratorResult<R, undefined>
 /** An open source. The subclass that reads it keeps the state up to date. */
 export interface Input<T> {
   readonly reader: SourceReader<T>
+  /** Milliseconds to wait for it to close during a read. */
+  readonly returnMs: number
   state: 'idle' | 'reading' | 'failed' | 'done'
 }
 
 /** A pending `next()`. */
 interface Consumer<R> {
+  readonly scope: CancelScope
   readonly resolve: (next: Next<R> | Promise<Next<R>>) => void
   unlink?: () => void
 }
@@ -44,6 +48,7 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
   readonly #usage: StreamUsage
   #scope: CancelScope | undefined
   #unlink: (() => void) | undefined
+  #hasShutDown = false
   #failure: { readonly error: unknown } | undefined
 
   /** @param verb the function that has made it, for errors and warnings */
@@ -116,11 +121,11 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
     while (this.isAwaited) {
       const next = this.take()
       if (next === undefined && !this.isEnding) return
-      const { resolve, unlink } = this.#consumers.shift()!
+      const { scope, resolve, unlink } = this.#consumers.shift()!
       unlink?.()
       this.#usage.waiting -= 1
       // The delay lets a `return()` that has caused the end get the error of the clean-up.
-      resolve(next ?? Promise.resolve().then(() => this.#last()))
+      resolve(next ?? Promise.resolve().then(() => scope.run(() => this.#last())))
     }
   }
 
@@ -130,7 +135,7 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
   }
 
   #wait(reader: CancelScope, resolve: Consumer<R>['resolve']): void {
-    const consumer: Consumer<R> = { resolve }
+    const consumer: Consumer<R> = { scope: reader, resolve }
     this.#consumers.push(consumer)
     this.#usage.waiting += 1
     if (reader.cancelled) return
@@ -159,6 +164,8 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
     const scope = new CancelScope(this.#parent)
     this.#scope = scope
     scope.work?.add(this.#usage)
+    // Its calls stay with it if a nursery returns it.
+    if (scope.work !== undefined) scope.work = new WorkList(scope.work)
     const attempt = (step: () => unknown): void => {
       try {
         this.runInScope(step)
@@ -167,7 +174,8 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
       }
     }
     // All are opened even if one fails, because only an open source can be closed.
-    for (const source of this.#sources) attempt(() => this.inputs.push({ reader: openSource(source), state: 'idle' }))
+    for (const source of this.#sources)
+      attempt(() => this.inputs.push({ reader: openSource(source), returnMs: returnMsOf(source), state: 'idle' }))
     this.#unlink = scope.onCancel(this.abort)
     if (this.#failure === undefined && !this.isEnding) attempt(() => this.onStart())
     if (this.#failure !== undefined) this.end('its stream could not start')
@@ -175,7 +183,9 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
 
   /** Keeps the first error for the consumer, unless it only results from the shutdown. */
   protected noteError(error: unknown): void {
-    if (!(this.isEnding && isClosingError(error, this.scope))) this.#failure ??= { error }
+    if (this.isEnding && isClosingError(error, this.scope)) return
+    if (this.#hasShutDown) logLostError(`a source of ${this.#usage.what} has failed after it was closed`, error)
+    else this.#failure ??= { error }
   }
 
   /** Ends with an error at once, without the results that are ready. */
@@ -206,7 +216,7 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
   /** Waits for the shutdown. Throws the failure once, as a generator does. */
   async #throwFailure(): Promise<void> {
     await this.#ended.promise
-    this.#usage.unlink()
+    this.#usage.finish()
     const failure = this.#failure
     this.#failure = undefined
     if (failure !== undefined) throw failure.error
@@ -215,19 +225,25 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
   async #shutDown(): Promise<void> {
     await this.onEnd()
     await Promise.all(this.inputs.map((input) => this.#close(input)))
+    this.#hasShutDown = true
     this.#unlink?.()
     this.scope.end()
+    this.scope.work?.passOn()
     noteBlockEnd(this.scope, this.#failure?.error)
-    // A failed stream stays in its nursery until somebody has seen the error.
-    if (this.#failure === undefined || this.#usage.isEnding) this.#usage.unlink()
+    if (this.#usage.isEnding) this.#usage.finish()
+    else this.#usage.onFailure(this.#failure?.error)
   }
 
-  async #close({ reader, state }: Input<T>): Promise<void> {
+  async #close({ reader, returnMs, state }: Input<T>): Promise<void> {
     if (state === 'done') return
     try {
       const closed = this.runInScope(() => reader.close())
+      closed.catch((error: unknown) => {
+        // An earlier error is handled below.
+        if (this.#hasShutDown) this.noteError(error)
+      })
       // A generator closes only after its pending read, which may never end.
-      await (state === 'reading' ? waitAtMost(SOURCE_RETURN_MS, closed) : closed)
+      await (state === 'reading' ? waitAtMost(returnMs, closed) : closed)
     } catch (error) {
       if (state !== 'failed') this.noteError(error)
     }

@@ -3,7 +3,7 @@ import { CancelScope, currentScope, outsideScopes } from '../../node/scopes/canc
 import { checkBody } from '../../node/scopes/timeouts.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
-import { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
+import { SOURCE_RETURN_MS } from '../../rpc/streams/stream-sources.ts'
 import {
   FAN_OUT_OPTIONS,
   type FanOut,

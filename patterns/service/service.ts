@@ -100,9 +100,13 @@ export class Service {
   }
 
   /** Calls a function by `namespace#name`, untyped: for callers that do not have the module. */
-  async call(functionId: string, ...args: unknown[]): Promise<unknown> {
-    checkFunctionId(functionId)
-    return await trackCall(currentScope().work, this.#calling(functionId), this.#callInSteps(functionId, args))
+  call(functionId: string, ...args: unknown[]): Promise<unknown> {
+    try {
+      checkFunctionId(functionId)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+    return trackCall(currentScope().work, this.#calling(functionId), this.#callInSteps(functionId, args))
   }
 
   /** Like {@link call}, for an `async function*`. */

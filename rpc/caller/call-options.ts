@@ -38,12 +38,15 @@ const milliseconds = option.milliseconds(0)
 const timeoutType: OptionType<number> = (value, path) =>
   milliseconds(typeof value === 'string' && Number(value) > 0 ? Number(value) : value, path)
 
+export const graceType: OptionType<number> = (value, path) =>
+  value === Infinity ? MAX_TIMEOUT_MS : milliseconds(value, path)
+
 export const CALL_OPTIONS: OptionTypes<CallOptions> = {
   signal: option.signal,
   timeoutMs: timeoutType,
   timeout: renamedTo('timeoutMs', timeoutType),
   retry: option.oneOf(['idempotent']),
-  graceMs: (value, path) => (value === Infinity ? MAX_TIMEOUT_MS : milliseconds(value, path)),
+  graceMs: graceType,
 }
 
 /** Options that were given in several steps. */

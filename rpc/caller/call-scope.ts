@@ -88,7 +88,7 @@ export class CallScope extends CancelScope {
   }
 }
 
-/** Whether a call of this function in this scope is the user's own. An entity's attempts, for example, are not. */
+/** Whether a call of this function in this scope is the user's own. The requests of a watch, for example, are not. */
 export function isUsersCall(functionId: string, scope: CancelScope): boolean {
   return scope instanceof CallScope ? scope.isUsers : !isBuiltin(functionId)
 }

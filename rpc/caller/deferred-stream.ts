@@ -53,12 +53,11 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
     this.#usage = new StreamUsage(this, what, scope, async () => await this.return())
     this.#call = start(async (stream) => await this.#follow(stream))
     scope.work?.add(this.#usage)
-    const onEnd = (error?: unknown): void => {
-      // A failed stream stays in its nursery until somebody has seen the error.
-      if (this.#isDone || !isOwnFailure(error)) this.#usage.unlink()
-      this.#upcoming.resolve(undefined)
-    }
-    this.#call.outcome.then(() => onEnd(), onEnd)
+    const ended = this.#call.outcome.then(
+      () => this.#usage.finish(),
+      (error: unknown) => this.#usage.onFailure(error),
+    )
+    void ended.then(() => this.#upcoming.resolve(undefined))
   }
 
   /** Returns the next item. A cancel point, with the rules of `RemoteStream.next`. */
@@ -88,7 +87,7 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
     this.#leave(new Cancelled('the consumer', 'it left the stream'))
     // The producer's own stream has the error of its clean-up.
     await this.#call.outcome.catch(() => {})
-    this.#usage.unlink()
+    this.#usage.finish()
     if (wasDone) return DONE
     await this.#latest?.cancel(this.#left!).catch((error: unknown) => {
       if (wasRefused(error)) return
@@ -109,7 +108,7 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
       if (error !== this.#left) throw error
     } finally {
       this.#usage.waiting -= 1
-      this.#usage.unlink()
+      this.#usage.finish()
     }
   }
 
@@ -117,7 +116,6 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
   subscribe(options?: SubscribeOptions): Subscription<T> {
     // The fan-out must outlive the first subscriber's scope.
     this.#shared ??= outsideScopes(() => fanOut(this))
-    this.#usage.isLoop = true
     return this.#shared.subscribe(options)
   }
 
@@ -187,7 +185,7 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
       () => ofStream,
       (ofCall: unknown) => (ofStream instanceof Cancelled || !(ofCall instanceof Cancelled) ? ofCall : ofStream),
     )
-    this.#usage.unlink()
+    this.#usage.finish()
     // A failure is thrown once, as by a generator. A cancel, a timeout and a signal's reason stay.
     const isFailure =
       error instanceof GreenroomError && !(error instanceof Cancelled || error instanceof DeadlineExceeded)

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isOwnFailure, logLostError } from '../../node/actor/lost-errors.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { Cancelled, DeadlineExceeded, ProtocolError } from '../../node/errors/errors.ts'
-import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { dependOn } from '../../node/scopes/open-work.ts'
 import { cancelScope, checkBody } from '../../node/scopes/timeouts.ts'
 import { atCallSite } from '../codec/call-site.ts'
@@ -56,7 +56,10 @@ export class HeldContext {
   }
 
   async result(): Promise<unknown> {
-    return await this.#use(async () => await this.#outcome())
+    return await this.#use(async () => {
+      await this.#untilEnded()
+      return await this.#outcome()
+    })
   }
 
   async run<T>(body: (signal: AbortSignal) => T | Promise<T>): Promise<T> {
@@ -103,35 +106,47 @@ export class HeldContext {
     }
   }
 
+  /** A cancel point. If the function is cancelled too, or has ended, its outcome says more than the cancel. */
+  async #untilEnded(): Promise<void> {
+    const { scope, result } = this.#started
+    try {
+      await untilCancelled(currentScope(), Promise.allSettled([result]))
+    } catch (reason) {
+      if (!scope.cancelled && !this.#hasReturned && !this.#failed.cancelled) throw reason
+    }
+  }
+
   async #send(messages: ContextStream<unknown, unknown>, value: unknown): Promise<void> {
     if (this.#hasReturned) throw functionEndedError(this.#usage.what)
     await messages.send(value)
   }
 
-  /** An iterator is the only way to take a single message, so it counts as a loop only from its second read on. */
+  /** The nursery leaves the context open while a read waits, or while a loop is between two reads. */
   #iterate(messages: AsyncIterator<unknown, undefined>): AsyncIterableIterator<unknown, undefined> {
-    let reads = 0
+    const usage = this.#usage
+    let isFirst = true
     const iterator: AsyncIterableIterator<unknown, undefined> = {
       next: async () => {
-        reads += 1
-        const usage = this.#usage
         usage.assertOpen()
-        usage.isLoop = true
-        let result: IteratorResult<unknown, undefined> | undefined
+        usage.isLoop = false
+        usage.waiting += 1
         try {
-          result = await messages.next()
-          return result
+          const result = await messages.next()
+          if (result.done === true) return result
+          usage.isLoop = !isFirst
+          return isFirst ? noticingLoop(result.value, usage) : result
         } finally {
-          usage.isLoop = reads > 1 && result?.done === false
+          isFirst = false
+          usage.waiting -= 1
         }
       },
       return: async () => {
-        this.#usage.isLoop = false
+        usage.isLoop = false
         return await Promise.resolve({ done: true, value: undefined })
       },
       [Symbol.asyncIterator]: () => iterator,
     }
-    return dependOn(iterator, [this.#usage.handle])
+    return dependOn(iterator, [usage.handle])
   }
 
   async #outcome(): Promise<unknown> {
@@ -145,6 +160,7 @@ export class HeldContext {
 
   /** The outcome of the call, when there is one, explains a broken stream better than the stream can. */
   async #explain(error: unknown, isSend: boolean): Promise<unknown> {
+    if (isSend && this.#hasReturned) return functionEndedError(this.#usage.what)
     if (!(error instanceof ProtocolError)) {
       this.#report(error)
       return error
@@ -162,7 +178,7 @@ export class HeldContext {
 
   #onReturn(): void {
     this.#hasReturned = true
-    this.#usage.unlink()
+    this.#usage.finish()
   }
 
   async #onFailure(error: unknown): Promise<void> {
@@ -173,7 +189,7 @@ export class HeldContext {
       ? !isOwnFailure(error) && !(error instanceof DeadlineExceeded)
       : error === this.#left
     if (!isAsked) await this.#logIfUnseen(error)
-    this.#usage.unlink()
+    this.#usage.finish()
   }
 
   async #logIfUnseen(error: unknown): Promise<void> {
@@ -181,7 +197,23 @@ export class HeldContext {
     // A cancel only shortens the wait, because the process may be about to exit.
     await waitAtMost(UNSEEN_FAILURE_MS, this.#seen.promise, { scopes: [opener] }).catch(async () => await nextTurn())
     if (this.#isFailureSeen) return
+    // The body of `run` may still be cleaning up.
+    if (this.#usage.waiting > 0 && !opener.cancelled) return await this.#logIfUnseen(error)
     const cure = 'run the code that needs it in context.run(), or await context.result()'
     logLostError(`${this.#usage.what} has failed while nobody waited for it (${cure})`, error, opener)
+  }
+}
+
+/**
+ * The result of an iterator's first read. An iterator is also the only way to take a single message, so it does not show
+ * a loop yet. Every loop looks at `done`, which `(await iterator.next()).value` does not.
+ */
+function noticingLoop(value: unknown, usage: StreamUsage): IteratorYieldResult<unknown> {
+  return {
+    get done(): false {
+      usage.isLoop = true
+      return false
+    },
+    value,
   }
 }

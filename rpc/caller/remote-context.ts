@@ -28,7 +28,7 @@ export interface RemoteContext<
   /** The value that the function passed to `started()`. */
   readonly started: Started
   stream(): ContextStream<Send, Receive>
-  /** The function's value or error, the same each time. */
+  /** The function's value or error, the same each time. A cancel point. Cancelling the wait leaves the context open. */
   result(): Promise<Result>
   /**
    * Runs a function that needs the context, in a scope that is cancelled when the remote function fails or its actor
@@ -62,17 +62,19 @@ export async function openRemoteContext(
   args: readonly unknown[],
   scope: CallScope,
 ): Promise<OpenedContext> {
-  let held: HeldContext | undefined
-  const starting = startContext(caller, target, functionId, args, scope)
+  const holding = startContext(caller, target, functionId, args, scope).then(({ started, call }) => ({
+    started,
+    call,
+    held: new HeldContext(call, usage),
+  }))
+  // A cancelled context may still open. If it does not, the error is that of `openContext`.
+  const dispose = async (): Promise<void> => await (await holding.catch(() => undefined))?.held.dispose()
   // Its scope stands for the context, which does not exist yet.
-  const usage = new StreamUsage(scope, `the context of ${functionId} in ${target.name}`, scope, async () => {
-    await held?.dispose()
-  })
+  const usage: StreamUsage = new StreamUsage(scope, `the context of ${functionId} in ${target.name}`, scope, dispose)
   usage.waiting += 1
   scope.opener.work?.add(usage)
   try {
-    const { started, call } = await starting
-    held = new HeldContext(call, usage)
+    const { started, call, held } = await holding
     const settled = (): void => {}
     return {
       context: dependOn(viewOf(held, started), [scope]),
@@ -80,7 +82,7 @@ export async function openRemoteContext(
       opened: call,
     }
   } catch (error) {
-    usage.unlink()
+    usage.finish()
     throw error
   } finally {
     usage.waiting -= 1

@@ -79,10 +79,9 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
     })
     void opening
       .then(({ call }) => call.outcome)
-      // A failed stream stays in its nursery until somebody has seen the error.
       .then(
-        () => this.#usage.unlink(),
-        () => {},
+        () => this.#usage.finish(),
+        (error: unknown) => (scope.isUsers ? this.#usage.onFailure(error, scope.opener) : this.#usage.finish()),
       )
       .then(() => {
         unlink()
@@ -140,7 +139,7 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
     if (this.#cancelled !== undefined) return await this.#throwAfterStop(this.#cancelled)
     if (this.#returned !== undefined) return DONE
     this.#ended = true
-    this.#usage.unlink()
+    this.#usage.finish()
     await call.outcome
     return DONE
   }
@@ -154,7 +153,7 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
       // A loop that catches the cancel must not starve the event loop.
       await reader.finalCheckpoint()
     }
-    this.#usage.unlink()
+    this.#usage.finish()
     if (this.#opened === undefined) throw error
     return await this.#throwCut(this.#opened.call, error)
   }
@@ -200,7 +199,6 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
   subscribe(options?: SubscribeOptions): Subscription<T> {
     // The fan-out must outlive the first subscriber's scope.
     this.#shared ??= outsideScopes(() => fanOut(this))
-    this.#usage.isLoop = true
     return this.#shared.subscribe(options)
   }
 
@@ -224,7 +222,7 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
       if (error !== this.#left) throw atCallSite(this.#scope.explain(error))
     } finally {
       this.#usage.waiting -= 1
-      this.#usage.unlink()
+      this.#usage.finish()
     }
   }
 
@@ -240,7 +238,7 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
   async #stopOnce(reason: Cancelled): Promise<void> {
     this.#ended = true
     this.#usage.isEnding = true
-    this.#stopping ??= this.#stop(reason).finally(() => this.#usage.unlink())
+    this.#stopping ??= this.#stop(reason).finally(() => this.#usage.finish())
     await this.#stopping
   }
 

@@ -54,8 +54,8 @@ export interface ExposeOptions<Functions> {
    *
    * - Each argument needs its schema, so take a list instead of a rest parameter.
    * - Callers are typed by the function's parameters. A schema that transforms must accept those types too.
-   * - For an argument that is a stream, write `{ items: z.number() }`. Each item is checked when the function reads it.
-   *   The read of an invalid one throws that error, with `item`, which counts from 1.
+   * - For an argument that is a stream, write `{ items: z.number() }`. It cannot be optional. Each item is checked
+   *   when the function reads it. The read of an invalid one throws that error, with `item`, which counts from 1.
    */
   readonly args?: { readonly [Name in keyof Functions]?: ArgumentSchemas<SentArguments<Functions[Name]>> | undefined }
   /**
@@ -71,7 +71,7 @@ type ArgumentSchemas<Args extends readonly unknown[]> = unknown[] extends Args
     any
   : { readonly [Index in keyof Args]: StandardSchema<Args[Index]> | ItemsSchema<Args[Index]> }
 
-type ItemsSchema<Arg> = Arg extends AsyncIterable<infer Item> ? { readonly items: StandardSchema<Item> } : never
+type ItemsSchema<Arg> = [Arg] extends [AsyncIterable<infer Item>] ? { readonly items: StandardSchema<Item> } : never
 
 type Received<Fn> = Fn extends (context: infer Given, ...args: never[]) => unknown
   ? Given extends { stream(): AsyncIterable<infer Message> }

@@ -9,9 +9,6 @@ import { PART_FIRST_ARGUMENT, type StreamArgument } from '../wire/protocol.ts'
 import { isStream, type StreamSource, takeSources } from './stream-sources.ts'
 import type { Wire } from '../wire/wire.ts'
 
-/** How long a call waits for its streaming arguments to clean up. @limit Internal */
-export const SOURCE_RETURN_MS = 1_000
-
 /** A started call, with or without streaming arguments. */
 export interface RunningCall {
   readonly id: number
@@ -70,7 +67,8 @@ export async function leaveArguments(args: readonly unknown[]): Promise<void> {
 }
 
 async function leaveAll(sources: readonly StreamSource[]): Promise<void> {
-  await waitAtMost(SOURCE_RETURN_MS, Promise.all(sources.map(async (source) => await source.leave().catch(() => {}))))
+  // The call's own error says more than that of a clean-up.
+  await Promise.allSettled(sources.map(async (source) => await waitAtMost(source.returnMs, source.leave())))
 }
 
 /** A call whose outcome waits a bounded time for its streaming arguments to close. */
@@ -113,7 +111,7 @@ class CallWithSources implements RunningCall {
   async #stopPumps(): Promise<void> {
     const over = new Cancelled('the callee', 'the call that reads this argument has ended')
     for (const pump of this.#pumps) pump.stop(over)
-    await waitAtMost(SOURCE_RETURN_MS, Promise.all(this.#pumps.map(async ({ left }) => await left)))
+    await Promise.all(this.#pumps.map(async ({ source, left }) => await waitAtMost(source.returnMs, left)))
   }
 
   /** Restores the original error if the failure came from one of the caller's arguments. */

@@ -5,6 +5,7 @@ import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { Cancelled, InvalidArgument, Lagged, LimitExceeded } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { usageOf } from './stream-usage.ts'
 import { Subscriber } from './subscriber.ts'
 
 /** Default number of items buffered for slow subscribers. */
@@ -152,6 +153,8 @@ class BufferedFanOut<T> implements FanOut<T> {
       onLag === 'wait',
     )
     this.#subscribers.add(subscriber)
+    const usage = usageOf(this.#source)
+    if (usage !== undefined) usage.isLoop = true
     if (subscriber.holdsUp) this.#holders += 1
     return dependOn(subscriber, [this])
   }

@@ -3,11 +3,22 @@ import { types } from 'node:util'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { type Cancelled, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { MAX_STREAM_ARGUMENTS, type StreamArgument } from '../wire/protocol.ts'
+import { usageOf } from './stream-usage.ts'
+
+/** How long a call or an operator waits for the clean-up of a source that is busy with a read. @limit Internal */
+export const SOURCE_RETURN_MS = 1_000
+
+/** Milliseconds to wait for a source to close. The library's own streams bound that themselves, by their `graceMs`. */
+export function returnMsOf(source: unknown): number {
+  return usageOf(source) === undefined ? SOURCE_RETURN_MS : Infinity
+}
 
 /** The caller's side of a streaming argument. */
 export interface StreamSource {
   readonly index: number
   readonly shape: StreamArgument[1]
+  /** Milliseconds to wait for {@link leave}. */
+  readonly returnMs: number
   /** The scope to read in, if it differs from the call's. */
   readonly scope?: CancelScope
   next(): Promise<IteratorResult<unknown, unknown>>
@@ -68,6 +79,7 @@ function sourceOf(stream: AsyncIterable<unknown>, index: number, scope: CancelSc
   return {
     index,
     shape: 'iterable',
+    returnMs: returnMsOf(stream),
     scope: source.scope,
     next: () => source.next(),
     leave: async (reason) => await source.leave(reason),
@@ -80,6 +92,7 @@ function readableSource(stream: ReadableStream<unknown>, index: number): StreamS
   return {
     index,
     shape: 'readable',
+    returnMs: SOURCE_RETURN_MS,
     next: async () => await reader.read(),
     leave: async () => await reader.cancel(),
   }

@@ -1,6 +1,17 @@
+import { isOwnFailure, logLostError } from '../../node/actor/lost-errors.ts'
 import { type Cancelled, GreenroomError } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { OpenResource } from '../../node/scopes/open-work.ts'
+
+/** The failure of a stream that nobody is reading is logged after this time. @limit Internal */
+const UNREAD_FAILURE_MS = 5_000
+
+const usages = new WeakMap<object, StreamUsage>()
+
+/** Undefined unless the value is one of the library's own streams. */
+export function usageOf(stream: unknown): StreamUsage | undefined {
+  return usages.get(stream as object)
+}
 
 /**
  * Knows how a stream or a context is being used, and why it was closed before its end.
@@ -18,6 +29,9 @@ export class StreamUsage extends OpenResource {
   readonly #scope: CancelScope
   readonly #close: () => Promise<unknown>
   #closed: { readonly error: unknown } | undefined
+  #isFinished = false
+  #timer: NodeJS.Timeout | undefined
+  #unlinkOpener: (() => void) | undefined
 
   /**
    * @param what as in `the stream of words#spell in worker`
@@ -30,6 +44,7 @@ export class StreamUsage extends OpenResource {
     this.what = what
     this.#scope = scope
     this.#close = close
+    usages.set(handle, this)
   }
 
   get isInUse(): boolean {
@@ -39,7 +54,31 @@ export class StreamUsage extends OpenResource {
   async close(nursery: string): Promise<void> {
     const cure = "use it inside the nursery, return it from the nursery's body, or open it before the nursery"
     if (!this.isEnding) this.failReads(this.#scope.reason ?? closedError(this.what, `${nursery} has ended: ${cure}`))
-    await this.#close()
+    await this.#close().finally(() => this.finish())
+  }
+
+  /** Call this once the stream has ended, and any error has reached its reader or the log. */
+  finish(): void {
+    this.#isFinished = true
+    clearTimeout(this.#timer)
+    this.#unlinkOpener?.()
+    this.unlink()
+  }
+
+  /**
+   * The stream stays in its nursery until somebody has seen the producer's error, or that was logged.
+   *
+   * @param opener its cancel logs the error at once, because the process may be about to exit
+   */
+  onFailure(error: unknown, opener: CancelScope = this.#scope): void {
+    if (this.#isFinished || !isOwnFailure(error)) return this.finish()
+    const logUnread = (): void => {
+      if (this.isLoop || this.waiting > 0) return
+      logLostError(`${this.what} has failed, and nobody is reading it`, error, opener)
+      this.finish()
+    }
+    this.#timer = setTimeout(logUnread, UNREAD_FAILURE_MS).unref()
+    this.#unlinkOpener = opener.onCancel(logUnread)
   }
 
   /** Makes all later reads throw, unless they already do. */

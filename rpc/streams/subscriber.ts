@@ -1,9 +1,10 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import { InvalidArgument } from '../../node/errors/errors.ts'
+import { Cancelled, InvalidArgument } from '../../node/errors/errors.ts'
 import { MAX_WAITERS } from '../../node/async/wait-queue.ts'
 import { addObservableInterop } from './observable.ts'
+import { closedError } from './stream-usage.ts'
 
 /** A subscription of `share` or a topic closes if it is not read this long after an error. @limit Internal */
 const ABANDONED_SUBSCRIPTION_MS = 60_000
@@ -32,8 +33,9 @@ export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, Async
   readonly holdsUp: boolean
   readonly #unlinks: (() => void)[] = []
   #left = false
+  #isLoop = false
   /** Set when the subscription was closed from outside. */
-  #closed: { readonly error: Error; readonly done: Promise<unknown> } | undefined
+  #closed: { readonly error: Error; readonly done?: Promise<unknown> } | undefined
   #abandoned: NodeJS.Timeout | undefined
 
   constructor(feed: Feed<T>, at: number, holdsUp: boolean) {
@@ -97,6 +99,10 @@ export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, Async
       await this.#closed?.done
       return { done: true, value: undefined }
     }
+    const { reason } = currentScope()
+    // A loop whose body was cancelled has not read to the end.
+    if (this.#isLoop && reason !== undefined)
+      this.#closed ??= { error: closedError('this subscription', `a loop over it was cancelled (${reason.why})`) }
     this.#left = true
     this.#detach()
     this.#feed.unwait()
@@ -106,6 +112,7 @@ export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, Async
   }
 
   [Symbol.asyncIterator](): this {
+    this.#isLoop = true
     return this
   }
 
@@ -121,6 +128,8 @@ export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, Async
       if (result?.done === true) this.#detach()
       return result
     } catch (error) {
+      // A source that was cancelled is not complete.
+      if (error instanceof Cancelled) this.#closed ??= { error }
       const why = 'this subscription has ended, because it was not read after its last error: subscribe again'
       if (this.#unlinks.length > 0)
         this.#abandoned = setTimeout(() => this.fail(new InvalidArgument(why)), ABANDONED_SUBSCRIPTION_MS).unref()

@@ -129,7 +129,7 @@ class Watcher<T, Return> implements AsyncGenerator<T, Return> {
 
   async #close(): Promise<void> {
     this.#usage.isEnding = true
-    this.#closing ??= this.#closeSource().finally(() => this.#usage.unlink())
+    this.#closing ??= this.#closeSource().finally(() => this.#usage.finish())
     await this.#closing
   }
 

@@ -2,6 +2,8 @@ import type { Actor } from '../../node/actor/current-actor.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { MESH_OPTIONS, type MeshOptions } from './mesh-options.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { ignoreUnhandledCancellations } from './process-signals.ts'
 import { loadRootConfig } from './root-config.ts'
 import { startRoot } from './start-root.ts'
 
@@ -24,8 +26,8 @@ export interface JoinedMesh extends AsyncDisposable {
  * Starts a root actor inside an existing service, without handling signals or exiting the process as `run` does.
  *
  * An actor that another member cancels leaves without draining. Until the process joins again, functions that need an
- * actor throw `NO_ACTOR`. An unhandled rejection that a cancel has caused is not ignored here, as it is under `run`, so
- * add a `catch`.
+ * actor throw `NO_ACTOR`. Unlike under `run`, an unhandled rejection that a cancel has caused is ignored only while the
+ * actor leaves, so add a `catch`.
  *
  * Call it at start-up, and not inside a request. Served functions, entities and workflows see each `AsyncLocalStorage` as
  * it was at this call, so they would all see that request's values. To join lazily, take `AsyncLocalStorage.snapshot()`
@@ -49,10 +51,17 @@ export async function joinMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
   const left = Promise.withResolvers<Cancelled>()
   // A service has no main function whose end would stop the actor. The microtask avoids re-entering `stop` from
   // `leave()`.
-  scope.onCancel((reason) => queueMicrotask(() => left.resolve(runtime.stop(reason).then(() => reason))))
+  scope.onCancel((reason) => queueMicrotask(() => left.resolve(stop(runtime, reason))))
   const leave = async (): Promise<void> => {
     await (runtime.drain.isWanted ? runtime.drain.run() : runtime.drain.flush())
     await runtime.stop('the service left the mesh')
   }
   return { actor, leave, left: left.promise, [Symbol.asyncDispose]: leave }
+}
+
+/** The stop cancels whatever served calls have left behind, such as a sleep. That must not end the service's process. */
+async function stop(runtime: ActorRuntime, reason: Cancelled): Promise<Cancelled> {
+  const unlisten = ignoreUnhandledCancellations()
+  await runtime.stop(reason).finally(unlisten)
+  return reason
 }

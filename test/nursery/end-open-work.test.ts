@@ -1,9 +1,11 @@
 // What a nursery does with the calls, streams and contexts that its code leaves open.
+import { Readable } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import {
   broadcast,
   cancelScope,
+  mapConcurrent,
   merge,
   openNursery,
   openPool,
@@ -14,7 +16,7 @@ import {
 } from '../../index.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { failureOf } from '../support/failure-of.ts'
-import { book, desk, finished, gate, hold, rows, running, seats, work } from './fixtures/desk.ts'
+import { book, desk, finished, gate, hold, holdLate, rows, running, seats, work } from './fixtures/desk.ts'
 import { begun, logged, useDeskMesh } from './support/desk-mesh.ts'
 
 expectNothingLeft()
@@ -133,6 +135,18 @@ test('a nursery closes the contexts that are left, also one that is still openin
   expect(here.lines).toEqual([])
 })
 
+test('a cancelled nursery waits for a context that opens in spite of the cancel', async () => {
+  await here.mesh.act(() =>
+    openNursery(async (nursery) => {
+      const opening = here.portal.openContext(holdLate, 'c')
+      await begun('c')
+      void opening.then(() => openLater('c clean-up'))
+      nursery.cancel()
+    }),
+  )
+  expect([...running]).toEqual([])
+})
+
 test('what a nursery returns goes on, and ends with the enclosing nursery', async () => {
   await here.mesh.act(() =>
     openNursery(async () => {
@@ -152,6 +166,63 @@ test('what a nursery returns goes on, and ends with the enclosing nursery', asyn
   )
   expect([...running]).toEqual([])
   expect(here.lines).toEqual([])
+})
+
+describe('a nursery does not wait for a call that it returns', () => {
+  const ways: [string, () => Promise<unknown>, number][] = [
+    ['of an entity', () => seats.get('7A').run(book, 'w'), 0],
+    ['of a service, by id', () => service('desks').call('desk#work', 'w'), 0],
+    ['and warns if it cannot tell which call that is', () => here.portal.run(work, 'w').then(String), 1],
+  ]
+  test.each(ways)('%s', async (_, call, warnings) => {
+    await here.mesh.act(async () => {
+      const { pending } = await openNursery(() => ({ pending: call(), table: Array.from({ length: 50_000 }, Object) }))
+      gate('w').resolve()
+      await pending
+    })
+    expect([...finished]).toEqual(['w'])
+    expect(here.lines).toHaveLength(warnings)
+  })
+
+  test('inside an operator', async () => {
+    await here.mesh.act(async () => {
+      const labels = await openNursery(async () => {
+        const map = mapConcurrent(['quick', 'w'], (label) => here.portal.run(work, label), { concurrency: 2 })
+        gate('quick').resolve()
+        await map.next()
+        return map
+      })
+      gate('w').resolve()
+      expect(await Array.fromAsync(labels)).toEqual(['w'])
+    })
+    expect(here.lines).toEqual([])
+  })
+})
+
+test('a stream goes on behind a Node stream that the nursery returns', async () => {
+  const readable = await here.mesh.act(() => openNursery(() => Readable.from(here.portal.run(rows, 'r'))))
+  gate('r').resolve()
+  expect(await readable.toArray()).toEqual([0, 1, 2])
+  expect(here.lines).toEqual([])
+})
+
+test('a context goes on while a loop handles its first message', async () => {
+  const handling = Promise.withResolvers<void>()
+  await here.mesh.act(() =>
+    openNursery(async () => {
+      const context = await here.portal.openContext(hold, 'c')
+      void (async () => {
+        for await (const _ of context.stream()) {
+          handling.resolve()
+          await gate('c').promise
+        }
+      })()
+      await handling.promise
+    }),
+  )
+  expect([...running]).toEqual(['c'])
+  expect(here.lines).toEqual([expect.stringContaining('the context of desk#hold in clerk is still in use')])
+  gate('c').resolve()
 })
 
 test('a stream that a loop is reading goes on, with a warning', async () => {

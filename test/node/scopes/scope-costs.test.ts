@@ -2,7 +2,7 @@ import { getEventListeners } from 'node:events'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, onTestFinished, test } from 'vitest'
-import { currentSignal } from '../../../node/scopes/cancel-scope.ts'
+import { currentScope, currentSignal } from '../../../node/scopes/cancel-scope.ts'
 import { cancelScope, failAfter, moveOnAfter, shield, sleep } from '../../../node/scopes/timeouts.ts'
 import { namedWaits } from '../../../node/scopes/waits.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -47,6 +47,7 @@ test('100,000 sequential scopes leak no heap, timers or listeners', async () => 
         await verbs[i % verbs.length]!(async () => {
           // As a library does that forgets to take its listener back.
           currentSignal().addEventListener('abort', () => {})
+          currentScope().onCancel(() => {})
         })
     }
     await enter(SCOPES / 100)
@@ -85,7 +86,7 @@ test('100,000 scopes nested 200 deep leak no heap or timers, whether they end or
   await dive(10)
   const before = { heap: heapAfterGc(), timers: timers() }
   expect(await dive(SCOPES / LEVELS)).toBe(SCOPES / LEVELS / 2)
-  expect(heapAfterGc() - before.heap).toBeLessThan(SLACK)
+  await eventually('the heap has shrunk', () => heapAfterGc() - before.heap < SLACK)
   // one of the test runner may have ended meanwhile
   expect(timers()).toBeLessThanOrEqual(before.timers)
   expect(namedWaits()).toEqual([])

@@ -56,7 +56,7 @@ describe('merge', () => {
     expect(running).toEqual([])
     const merged = merge(quiet('a'), remote.portal.run(quiet, 'b'))
     await take(merged, 2)
-    expect((await moveOnAfter(1, () => merged.next())).cancelled).toBe(true)
+    expect((await moveOnAfter(1, () => Array.fromAsync(merged))).cancelled).toBe(true)
     expect(running).toEqual([])
   })
 })

@@ -35,6 +35,7 @@ test('run goes on when the function returns, and its own cancel leaves the conte
   await here.mesh.act(async () => {
     await using seat = await here.portal.openContext(hold, 'seat')
     expect(await moveOnAfter(1, () => seat.run(() => sleep(Infinity)))).toMatchObject({ cancelled: true })
+    expect(await moveOnAfter(1, () => seat.result())).toMatchObject({ cancelled: true })
     const value = await seat.run(async () => {
       gate('seat').resolve()
       await seat.result()

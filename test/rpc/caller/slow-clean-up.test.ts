@@ -1,8 +1,9 @@
 // No clean-up in another actor is left behind in silence.
 import { describe, expect, test } from 'vitest'
-import { type CallOptions, cancelScope, openPool, service } from '../../../index.ts'
-import { type CleanUp, desk, gate, hold, rows, running, work } from '../../nursery/fixtures/desk.ts'
+import { type CallOptions, cancelScope, merge, openPool, service } from '../../../index.ts'
+import { book, type CleanUp, desk, gate, hold, rows, running, seats, work } from '../../nursery/fixtures/desk.ts'
 import { begun, logged, useDeskMesh } from '../../nursery/support/desk-mesh.ts'
+import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 
@@ -50,6 +51,40 @@ test('a disposal waits a second by default, and longer with graceMs', async () =
   expect(here.lines).toEqual([expect.stringMatching(/desk#hold in clerk .* after 1000 ms/)])
   gate('default clean-up').resolve()
 })
+
+test('an operator waits for the graceMs of its source, beyond a second', async () => {
+  void begun('w').then(() => setTimeout(gate('w clean-up').resolve, 1_300))
+  await here.mesh.act(() => breakOutOf(merge(here.portal.with({ graceMs: Infinity }).run(rows, 'w', 'slow'))))
+  expect([...running, ...here.lines]).toEqual([])
+})
+
+test("an entity's slow clean-up is named, and its replica logs the error", async () => {
+  await here.mesh.act(() => cancelled(() => seats.get('7A').with({ graceMs: 10 }).run(book, 'w', 'failing')))
+  expect(here.lines).toEqual([expect.stringMatching(/call of desk-seat#book in clerk .* after 10 ms/)])
+  gate('w clean-up').resolve()
+  await logged(here, /desk-seat#book has failed after its cancel: .*w could not commit/)
+})
+
+test.each(['after some time', 'at a cancel'])(
+  'the failure of a stream that nobody reads is logged %s',
+  async (when) => {
+    await here.mesh.act(() =>
+      cancelScope(async (scope) => {
+        await here.portal.run(rows, 'w').next()
+        gate('w').reject(new RangeError('the cursor is gone'))
+        await eventually('it has failed', () => running.size === 0)
+        await here.portal.ping()
+        if (when === 'at a cancel') scope.cancel()
+      }),
+    )
+    expect(here.lines).toHaveLength(when === 'at a cancel' ? 1 : 0)
+    await logged(
+      here,
+      /stream of desk#rows in clerk has failed, and nobody is reading it: .*the cursor is gone/,
+      15_000,
+    )
+  },
+)
 
 test("a task's graceMs replaces that of its pool", async () => {
   await here.mesh.act(() =>

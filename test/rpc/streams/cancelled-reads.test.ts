@@ -31,6 +31,7 @@ const streams: [string, (use: Use) => Promise<void>, unknown][] = [
   ['pool.map', (use) => withPool((pool) => use(pool.map(double, [0, 1]), gate('double').resolve)), 1],
   ['merge', (use) => use(merge(here.portal.run(rows, 'r')), releaseRows), 1],
   ['batch', (use) => use(batch(here.portal.run(rows, 'r'), { size: 1 }), releaseRows), [1]],
+  ['two operators', (use) => use(batch(merge(here.portal.run(rows, 'r')), { size: 1 }), releaseRows), [1]],
   ['mapConcurrent', (use) => use(mapConcurrent([0, 1], double, { concurrency: 2 }), gate('double').resolve), 1],
   [
     'watchActors',
@@ -59,6 +60,13 @@ describe.each(streams)('the stream of %s', (_, open, second) => {
       await release()
       expect(await stream.next()).toEqual({ done: false, value: second })
       await stream.return!()
+    }))
+
+  test('is left quietly by a break', () =>
+    check(async (stream) => {
+      for await (const _item of stream) break
+      expect(await stream.next()).toMatchObject({ done: true })
+      expect([...running, ...here.lines]).toEqual([])
     }))
 
   test.each(['a read', 'its body'])('is closed by a loop that is cancelled in %s, and later reads throw', (where) =>
@@ -92,3 +100,25 @@ test.each(streams.filter(([name]) => !name.includes('pool')))(
         expect(await failureOf(left.next()), `read ${read}`).toMatchObject({ code: 'CANCELLED' })
     }),
 )
+
+test('a subscription keeps throwing after its loop or its source was cancelled', async () => {
+  const [ofLoop, ofSource] = await here.mesh.act(async () => {
+    const looped = here.portal.run(rows, 'loop').subscribe()
+    await cancelScope(async (scope) => {
+      for await (const _item of looped) {
+        scope.cancel()
+        await sleep(Infinity)
+      }
+    })
+    const { value } = await cancelScope((scope) => {
+      const subscription = here.portal.run(rows, 'source').subscribe()
+      scope.cancel()
+      return subscription
+    })
+    return [looped, value!]
+  })
+  for (const read of [1, 2]) {
+    expect(await failureOf(ofLoop.next()), `read ${read}`).toMatchObject({ code: 'STREAM_CLOSED' })
+    expect(await failureOf(ofSource.next()), `read ${read}`).toMatchObject({ code: 'CANCELLED' })
+  }
+})

@@ -17,3 +17,9 @@ test.each([
   expect(await running.waitForExit(20_000)).toEqual({ code: 0, signal: null })
   expect(JSON.parse(running.stdout[0]!)).toEqual(expected)
 })
+
+test('leaving cancels what a block has left behind, and that does not end the process', async () => {
+  await using running = await startProgram(new URL('fixtures/left-behind.ts', import.meta.url))
+  expect(await running.waitForExit(20_000)).toEqual({ code: 0, signal: null })
+  expect(running.stdout).toEqual(['left, with 0 listeners'])
+})

@@ -1,5 +1,4 @@
 // Judges the witness's record by the three laws of blocks.
-import { isLateContext, isUnreadFailure } from './known-faults.ts'
 import { type Entry, names, type WitnessRecord } from './record.ts'
 
 export const LAWS = ['nothing outlives its nursery', 'no error is lost', 'no ended block has a deadline'] as const
@@ -26,10 +25,7 @@ export function violations(record: WitnessRecord): Violation[] {
 function outlivingWork(record: WitnessRecord): Violation[] {
   return record.all('began').flatMap((work) =>
     work.nurseries
-      .filter(
-        (nursery) =>
-          outlives(record, work, nursery) && !mayOutlive(record, work, nursery) && !isLateContext(record, work),
-      )
+      .filter((nursery) => outlives(record, work, nursery) && !mayOutlive(record, work, nursery))
       .map((nursery) => ({
         law: LAWS[0],
         what: `${work.id} ran after the end of nursery ${nursery}`,
@@ -81,10 +77,7 @@ function lostErrors(record: WitnessRecord): Violation[] {
     .all('raised')
     .flatMap((raised) =>
       raised.errors
-        .filter(
-          (error) =>
-            !mayBeLost(record, raised) && !isUnreadFailure(record, raised) && !hasArrived(record, raised, error),
-        )
+        .filter((error) => !mayBeLost(record, raised) && !hasArrived(record, raised, error))
         .map((error) => ({ law: LAWS[1], what: `${error} of ${raised.id} has reached nobody`, ids: [raised.id] })),
     )
 }
