@@ -262,12 +262,23 @@ export class CancelScope extends CancelListener {
     this.#parent = heir
     this.#beside = undefined
     this.#heir = heir
-    if (this.#controller === undefined && !this.isListenedTo) return
+    if (this.#controller !== undefined || this.isListenedTo) this.#follow(heir)
+  }
+
+  /** Lets a cancel of the heir reach the listeners and the signal that are left. */
+  #follow(heir: CancelScope): void {
     const { reason } = heir
-    if (reason === undefined) return heir.link(new WeakLink(this, this.#controller?.signal))
-    // A shield has kept this cancel from its listeners.
-    this.#markCancelled(reason)
-    this.notifyAll(reason)
+    if (reason !== undefined) {
+      // A shield has kept this cancel from them.
+      this.#markCancelled(reason)
+      return this.notifyAll(reason)
+    }
+    // A chain of weak links would take one garbage collection for each.
+    for (const link of this.inner.filter((one) => one instanceof WeakLink)) {
+      link.unlink()
+      heir.link(link)
+    }
+    if (this.#controller !== undefined || this.isListenedTo) heir.link(new WeakLink(this, this.#controller?.signal))
   }
 
   protected override onCancelled(reason: Cancelled): void {

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Actor } from '../../node/actor/current-actor.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { readOptions } from '../../node/input/read-options.ts'
@@ -55,6 +56,7 @@ export async function joinMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
   const leave = async (): Promise<void> => {
     await (runtime.drain.isWanted ? runtime.drain.run() : runtime.drain.flush())
     await runtime.stop('the service left the mesh')
+    await left.promise
   }
   return { actor, leave, left: left.promise, [Symbol.asyncDispose]: leave }
 }
@@ -62,6 +64,12 @@ export async function joinMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
 /** The stop cancels whatever served calls have left behind, such as a sleep. That must not end the service's process. */
 async function stop(runtime: ActorRuntime, reason: Cancelled): Promise<Cancelled> {
   const unlisten = ignoreUnhandledCancellations()
-  await runtime.stop(reason).finally(unlisten)
+  try {
+    await runtime.stop(reason)
+    // Node reports unhandled rejections only after the pending microtasks.
+    await nextTurn()
+  } finally {
+    unlisten()
+  }
   return reason
 }
