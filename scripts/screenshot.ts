@@ -13,7 +13,6 @@ import { eventually } from '../test/support/eventually.ts'
 import { root } from './run-command.ts'
 
 const ADDRESS = /http:\S+#token=\S+/
-const HOSTS = ['alpha', 'beta', 'gamma']
 /** Runs in the page. Stops all animations once a labelled hop is near the middle of its way, and returns whether one is. */
 const PAUSE_HOPS = `(() => {
   const all = document.getAnimations()
@@ -61,19 +60,20 @@ function writeLastingRide(): string {
 
 /** Plays the demo on three hosts, pulls the arbiter's plug, and catches a change on its way between the others. */
 async function pictureOfStage(): Promise<Buffer> {
-  using stage = await Stage.open(...HOSTS)
-  for (const name of HOSTS) {
-    await stage.up(name, ['--allow-code'])
-    if (name === HOSTS[0]) await stage.inviteAll(name)
-  }
+  using stage = await Stage.open('alpha', 'beta', 'gamma')
+  await stage.up('alpha', ['--allow-code'])
+  await stage.inviteAll('alpha')
   const demo = await stage.start('laptop', ['demo'])
   await using browser = await stage.launchBrowser()
   const page = await open(browser, ADDRESS.exec(await demo.waitForLine(ADDRESS, STEP_MS))![0], 1_920, 1_080)
+  // The first host runs this pool, so its loss is sure to cause a change: the pool starts elsewhere.
+  await page.getByText('demo:receipts', { exact: true }).waitFor()
+  for (const name of ['beta', 'gamma']) await stage.up(name, ['--allow-code'])
   await page.getByText('17 actors').waitFor()
   await page.getByText(/^\d+ calls/).waitFor()
   await page.getByText('alpha is the arbiter').waitFor()
   stage.plug('alpha', 'down')
-  await page.getByText('alpha is gone').and(page.getByRole('status')).waitFor()
+  await page.locator('.node.gone').waitFor()
   await eventually('a change travels', async () => await page.evaluate<boolean>(PAUSE_HOPS), STEP_MS)
   return await page.screenshot()
 }

@@ -59,3 +59,10 @@ test('the instances of two hosts are no repetition of each other', () => {
   for (const instance of [first, second, root('chat', '3', 'B')]) model.takeEvent(down(instance))
   expect(model.events.map((event) => model.repeat(event)?.times)).toEqual([undefined, 2])
 })
+
+test('an event names a root that its source has forgotten', () => {
+  const model = modelOf(alpha, beta)
+  model.takeEvent(down(beta))
+  const lost: MeshEvent = { at: 3, type: 'seedLost', peer: { name: '', id: 'B' }, outcome: 'failed', seenBy: alpha }
+  for (const text of [rowText(model, lost), eventText(model, lost)]) expect(text).toMatch(/^beta\b/)
+})
