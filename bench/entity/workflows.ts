@@ -3,7 +3,8 @@ import assert from 'node:assert/strict'
 import { type Flow, run, sleep, workflow } from '../../index.ts'
 import { type Reading, serve } from '../driver.ts'
 import { ratePerSecond } from '../timing/load.ts'
-import { compareBuilds } from './compare-builds.ts'
+import { compareBuilds } from '../timing/compare-builds.ts'
+import type { Load } from './build-loads.ts'
 import { startDatabase } from './database.ts'
 import { AT_ONCE, type Engine, RESULT, startDbos } from './workflow-rivals.ts'
 
@@ -15,6 +16,8 @@ const CHILDREN = IS_BRIEF ? 20 : 500
 const LONG_STEPS = IS_BRIEF ? 300 : 10_000
 /** The steps at each end of the long run that are timed. */
 const TIMED_STEPS = 200
+const BUILD_PROGRAM = new URL('build-loads.ts', import.meta.url)
+const BUILD_LOADS: readonly Load[] = ['replay', 'turn', 'many', 'children', 'jobs', 'oneKey', 'manyKeys']
 
 let keys = 0
 
@@ -130,7 +133,8 @@ try {
         if (command.type !== 'workflows') throw new Error('this pair measures only workflows')
         const { what, windowMs } = command
         if (what === 'turn' || what === 'many') return await compareSteps(what === 'turn' ? 1 : AT_ONCE, windowMs)
-        if (what === 'release') return await compareBuilds(postgres)
+        if (what === 'release')
+          return await compareBuilds('0.5.0', BUILD_PROGRAM, BUILD_LOADS, async () => [await postgres.newDatabase()])
         return await { children: compareChildren, long: compareAges, groups: compareGroups }[what]()
       },
       new Promise(() => {}),

@@ -1,0 +1,45 @@
+// One build's side of `compare-calls.ts`. It answers the name of a load with the milliseconds that it took.
+import { on } from 'node:events'
+import { expose, failAfter, type Nursery, openNursery, type Portal, run } from '../../index.ts'
+
+const TEXT = 'x'.repeat(64)
+
+export function echo(text: string): string {
+  return text
+}
+export async function* count(to: number): AsyncGenerator<number> {
+  for (let i = 0; i < to; i++) yield i
+}
+const modules = [expose(import.meta, { echo, count }, 'loads')]
+
+async function repeat(times: number, loops: number, step: () => Promise<unknown>): Promise<void> {
+  const loop = async (): Promise<void> => {
+    for (let i = 0; i < times / loops; i++) await step()
+  }
+  await Promise.all(Array.from({ length: loops }, loop))
+}
+
+const LOADS = {
+  calls1: (portal) => repeat(1_000, 1, () => portal.run(echo, TEXT)),
+  calls64: (portal) => repeat(12_800, 64, () => portal.run(echo, TEXT)),
+  timedCalls: (portal) => repeat(6_400, 64, () => failAfter(60_000, () => portal.run(echo, TEXT))),
+  async items(portal) {
+    for await (const _ of portal.run(count, 100_000));
+  },
+  nurseries: () => repeat(2_000, 1, () => openNursery((nursery) => nursery.start(() => {}))),
+  spawn: () => openNursery((nursery) => nursery.runInActor('once', echo, TEXT)),
+} satisfies Record<string, (portal: Portal) => Promise<unknown>>
+
+export type CallLoad = keyof typeof LOADS
+
+async function takeTurns(nursery: Nursery): Promise<void> {
+  const asked = on(process, 'message')
+  const portal = await nursery.startActor('callee', { modules })
+  for await (const [load] of asked) {
+    const start = performance.now()
+    await LOADS[load as CallLoad](portal)
+    process.send!(performance.now() - start)
+  }
+}
+
+if (import.meta.main) await run(() => openNursery(takeTurns))

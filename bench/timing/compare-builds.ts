@@ -1,0 +1,47 @@
+// Compares this build with a release. They take many short turns, because a shared machine's speed changes by the second.
+import { type ChildProcess, fork } from 'node:child_process'
+import { once } from 'node:events'
+import { type Release, releasedFixture } from '../../test/support/released.ts'
+
+const TURNS = process.env['GREENROOM_BENCH_BRIEF'] === undefined ? 61 : 1
+
+/**
+ * Returns for each load this build's speed over that of the release.
+ *
+ * @param program answers the name of a load with the milliseconds that it took
+ * @param newArguments returns the program's arguments, once for each build
+ */
+export async function compareBuilds(
+  release: Release,
+  program: URL,
+  loads: readonly string[],
+  newArguments = async (): Promise<string[]> => [],
+): Promise<Record<string, number>> {
+  const releasedProgram = await releasedFixture(program, release)
+  const options = { execArgv: [], env: { ...process.env, NODE_OPTIONS: '' } }
+  const released = fork(releasedProgram, await newArguments(), options)
+  const ours = fork(program, await newArguments(), options)
+  const exits = [released, ours].map(async (build) => await once(build, 'exit'))
+  try {
+    const comparing = Array.fromAsync(loads, async (load) => [load, await medianRatio(released, ours, load)] as const)
+    const lost = Promise.race(exits).then(() => Promise.reject(new Error('a build has ended during its turns')))
+    return Object.fromEntries(await Promise.race([comparing, lost]))
+  } finally {
+    released.kill()
+    ours.kill()
+    await Promise.all(exits)
+  }
+}
+
+async function medianRatio(released: ChildProcess, ours: ChildProcess, load: string): Promise<number> {
+  const ratios: number[] = []
+  for (let turn = 0; turn < TURNS; turn++) {
+    const ms = new Map<ChildProcess, number>()
+    for (const build of turn % 2 === 0 ? [released, ours] : [ours, released]) {
+      build.send(load)
+      ms.set(build, (await once(build, 'message'))[0] as number)
+    }
+    ratios.push(ms.get(released)! / ms.get(ours)!)
+  }
+  return ratios.toSorted((a, b) => a - b)[(TURNS - 1) / 2]!
+}
