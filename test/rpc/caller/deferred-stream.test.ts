@@ -14,7 +14,7 @@ function failing(items: number[], ofRead: Error, ofCall = ofRead): RemoteStream<
 
 test('a deferred stream skips a refused attempt, yields the items before a failure, and throws it once', async () => {
   const refusal = new ActorDied({ name: 'first', id: '1' }, 'it is gone', { mayHaveRun: false })
-  const failure = new Error('the producer failed')
+  const failure = new ActorDied({ name: 'second', id: '2' }, 'it has crashed')
   const stream = new DeferredStream<number>('the stream', (attempt) => ({
     outcome: attempt(failing([], refusal)).catch(() => attempt(failing([1], failure))),
     cancel: () => {},
@@ -38,11 +38,11 @@ test.each([
   await expect(stream.next()).rejects.toBe(expected)
 })
 
-test('a cancelled reader ends a deferred stream that has no actor yet, which is no failure', async () => {
+test('a cancelled loop ends a deferred stream that has no actor yet, which is no failure', async () => {
   const { promise: outcome, reject } = Promise.withResolvers()
   const stream = new DeferredStream('the stream', () => ({ outcome, cancel: reject }))
   const { cancelled } = await cancelScope(async (scope) => {
-    const reading = stream.next()
+    const reading = Array.fromAsync(stream)
     scope.cancel('the reader has gone')
     await reading
   })

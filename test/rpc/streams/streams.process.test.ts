@@ -170,15 +170,15 @@ describe('ends', () => {
     expect(await a.portalTo(b).run(add, 1, 1)).toBe(2)
   })
 
-  test('cancelling a reader in an inner scope ends the stream, as with a local generator', async () => {
+  test('cancelling a loop in an inner scope closes the stream', async () => {
     const stream = a.portalTo(b).run(once)
     expect(await stream.next()).toMatchObject({ value: 1 })
     const { cancelled } = await within(
       'the reader',
-      moveOnAfter(20, async () => await stream.next()),
+      moveOnAfter(20, async () => await Array.fromAsync(stream)),
     )
     expect([cancelled, ...events]).toEqual([true, 'once cleaned up'])
-    expect(await stream.next()).toEqual({ done: true, value: undefined })
+    await expect(stream.next()).rejects.toMatchObject({ code: 'STREAM_CLOSED' })
     await within('its end', stream.finished())
   })
 
