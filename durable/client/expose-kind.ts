@@ -12,6 +12,8 @@ import { type Kind, kinds } from '../kind/kind.ts'
 import { LIST, PRESENCE, type QueryRequest, READ, WATCH } from '../kind/protocol.ts'
 import type { EntityFilter, EntityQuery, Erased } from '../kind/query-types.ts'
 import { replicaHere } from '../replica/replica-state.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { trackCall } from '../../node/scopes/open-work.ts'
 import { listing } from '../../rpc/streams/watcher.ts'
 import { Handle, loadClient } from './handle.ts'
 
@@ -45,8 +47,8 @@ export function exposeKind(kind: Kind, more: Readonly<Record<string, AnyFunction
       checkFilter('list', query)
       return listing(`listing the entities '${kind.name}'`, list(kind, readOptions('list', query, LIST_OPTIONS)))
     },
-    count: async (filter = {}) => await count(kind, filter),
-    erase: async (selection) => await erase(kind, selection),
+    count: (filter = {}) => trackCall(currentScope().work, `counting the entities '${kind.name}'`, count(kind, filter)),
+    erase: (selection) => trackCall(currentScope().work, `erasing entities '${kind.name}'`, erase(kind, selection)),
   }
 }
 

@@ -72,8 +72,9 @@ export class Handle<State> implements Entity<State> {
     return await client.run({ kind: this.kind, key: this.key, path: this.#path }, name, values, this.#options)
   }
 
-  async read(): Promise<State> {
-    return (await (await loadClient()).read(this.kind, this.key, this.#options)) as State
+  read(): Promise<State> {
+    const read = async (): Promise<unknown> => await (await loadClient()).read(this.kind, this.key, this.#options)
+    return trackCall(currentScope().work, `reading an entity '${this.kind}'`, read()) as Promise<State>
   }
 
   watch(): AsyncGenerator<State, void> {

@@ -221,6 +221,8 @@ export class PendingCall extends CancelListener implements RunningCall {
     if (this.#reason !== undefined && isOwnFailure(error)) this.#reportCleanUp(error, this.#reason)
     if (this.#settled) return
     if (this.#reason === undefined && isDeadline(error)) {
+      if (this.#deadlineLink?.hasExtended === true && this.deadline > now() + DEADLINE_SKEW_MS)
+        return this.#fail(explainStaleDeadline(error))
       // The callee's timer fired first. Wait for the local deadline, whose cancel identifies the scope that expired.
       this.#outOfTime = true
       this.#timer = new LoopTimer(DEADLINE_SKEW_MS, () => this.#fail(error))
@@ -305,6 +307,7 @@ class GroupLink extends CancelListener {
 
 /** Notices when the deadline of a sent call has become later. */
 class DeadlineLink extends CancelListener {
+  hasExtended = false
   readonly #call: PendingCall
   readonly #extend: () => void
   #sent: number
@@ -322,6 +325,7 @@ class DeadlineLink extends CancelListener {
     const { deadline } = this.#call
     if (deadline <= this.#sent) return
     this.#sent = deadline
+    this.hasExtended = true
     this.#extend()
   }
 }
@@ -382,7 +386,13 @@ export async function raiseAtCallSite(error: Error): Promise<never> {
   throw atCallSite(error)
 }
 
-function isDeadline(error: unknown): boolean {
+function explainStaleDeadline(error: RemoteActorError): RemoteActorError {
+  const why = 'Its block had ended, but the deadline was not lifted in time'
+  error.message += `. ${why}: upgrade ${error.origin.name} and its callers, if one is older than 0.7.0`
+  return error
+}
+
+function isDeadline(error: unknown): error is RemoteActorError {
   return (
     error instanceof RemoteActorError &&
     error.cause instanceof Cancelled &&

@@ -3,16 +3,17 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import type { DoctorReport } from '../../cli/commands/doctor.ts'
-import { claim, discovery, readVitals, run, topic, waitForActor } from '../../index.ts'
+import { claim, discovery, failAfter, readVitals, run, topic, waitForActor } from '../../index.ts'
 import packageJson from '../../package.json' with { type: 'json' }
 import { greenroom } from '../cli/support/greenroom.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { type Program, startProgram } from '../support/program.ts'
 import { ALL_RELEASES, oldestAndNewest, type Release, releasedBuild } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
-import { ask, count, fail, listen, mixed, publish, take, whoAmI } from './fixtures/released-root.ts'
+import { ask, count, fail, listen, mixed, nap, publish, take, whoAmI } from './fixtures/released-root.ts'
 
 const runtime = useRuntimeDir()
 expectNothingLeft()
@@ -46,6 +47,15 @@ test.each(oldestAndNewest(ALL_RELEASES))(
           await expect(portal.run(fail)).rejects.toMatchObject({ cause: { name: 'RangeError', code: 'SOLD_OUT' } })
           expect(await portal.run(ask, 'new')).toBe('new')
         }
+
+        // A release cannot lift the deadline of an ended block, but a stream never sends it.
+        const { call, stream } = await failAfter(deadline(1_000), async () => {
+          const left = { call: old.run(nap), stream: old.run(count, 100_000) }
+          await left.stream.next()
+          return left
+        })
+        await expect(call).rejects.toThrow('upgrade old')
+        expect(await Array.fromAsync(stream)).toHaveLength(99_999)
 
         await old.run(take, 'theirs')
         await using ours = await claim('ours')
