@@ -154,11 +154,12 @@ export async function openNursery<T>(
   const settings = nurserySettings(options, depth, graceMs)
   const block = new NurseryBlock(runtime, new CancelScope(currentScope()), settings)
   const ended = runtime.track(block, async () => await block.run(body))
-  const listed = block.work.outer?.add(new InnerNursery(block, ended))
+  const inner = new InnerNursery(block, ended)
+  block.work.outer?.add(inner)
   try {
     return await ended
   } finally {
-    listed?.unlink()
+    inner.unlink()
   }
 }
 

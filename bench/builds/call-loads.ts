@@ -1,6 +1,6 @@
 // One build's side of `compare-calls.ts`. It answers the name of a load with the milliseconds that it took.
 import { on } from 'node:events'
-import { expose, failAfter, type Nursery, openNursery, type Portal, run } from '../../index.ts'
+import { currentSignal, expose, failAfter, type Nursery, openNursery, type Portal, run } from '../../index.ts'
 
 const TEXT = 'x'.repeat(64)
 
@@ -33,7 +33,7 @@ const LOADS = {
 export type CallLoad = keyof typeof LOADS
 
 async function takeTurns(nursery: Nursery): Promise<void> {
-  const asked = on(process, 'message')
+  const asked = on(process, 'message', { signal: currentSignal() })
   const portal = await nursery.startActor('callee', { modules })
   for await (const [load] of asked) {
     const start = performance.now()

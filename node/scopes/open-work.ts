@@ -1,41 +1,41 @@
 // What a nursery has begun in other actors. `nursery/end-open-work.ts` ends it.
-import { CancelListener } from './cancel-listener.ts'
-
-/** An entry of a {@link WorkList}. It uses only the list of `CancelListener`, in which a call costs one object. */
-export abstract class OpenWork extends CancelListener {
-  /** What the user's code holds: a promise, a stream or a context. */
-  handle: object | undefined
-  /** Describes the work in warnings. */
-  abstract get what(): string
-
-  protected override onCancelled(): void {}
-}
 
 /** A call that has no outcome yet. Its nursery waits for it. */
-export class OpenCall extends OpenWork {
+export class OpenCall {
+  /** What the user's code holds. */
+  readonly handle: Promise<unknown>
   /** Set by a nursery that waits. */
   onEnd: ((error: unknown) => void) | undefined
+  /** Its list, and its neighbours there. Linking is cheaper than a Set, and every call in a nursery pays for it. */
+  list: WorkList | undefined
+  previous: OpenCall | undefined
+  next: OpenCall | undefined
   readonly #call: { readonly doing: string }
 
   constructor(call: { readonly doing: string }, outcome: Promise<unknown>) {
-    super()
     this.#call = call
     this.handle = outcome
   }
 
+  /** Describes the call in warnings. */
   get what(): string {
     return this.#call.doing
   }
 
   /** @param error undefined if the call has succeeded */
   end(error?: unknown): void {
-    this.unlink()
+    this.list?.removeCall(this)
     this.onEnd?.(error)
   }
 }
 
 /** Work that would not end by itself, such as a stream. Its nursery closes it, unless it is in use. */
-export abstract class OpenResource extends OpenWork {
+export abstract class OpenResource {
+  /** What the user's code holds. */
+  handle: object | undefined
+  list: WorkList | undefined
+  /** Describes the work in warnings. */
+  abstract get what(): string
   abstract get isInUse(): boolean
 
   /**
@@ -44,27 +44,61 @@ export abstract class OpenResource extends OpenWork {
    * @param nursery names the nursery in the error of a later use
    */
   abstract close(nursery: string): Promise<void>
+
+  unlink(): void {
+    this.list?.remove(this)
+  }
 }
 
-/** The open work of one nursery, or of an operator in it. */
-export class WorkList extends CancelListener {
+export type OpenWork = OpenCall | OpenResource
+
+/** The open work of one nursery, or of an operator in it. Work that begins after {@link close} goes to the enclosing list. */
+export class WorkList {
   /** The list of the enclosing nursery. */
   readonly outer: WorkList | undefined
+  #newestCall: OpenCall | undefined
+  #resources: Set<OpenResource> | undefined
   #isClosed = false
 
   constructor(outer: WorkList | undefined) {
-    super()
     this.outer = outer === undefined ? undefined : outer.#nearestOpen
   }
 
-  /** Work that begins after {@link close} goes to the enclosing nursery, if there is one. */
-  add<Work extends OpenWork>(work: Work): Work {
-    this.#nearestOpen?.adopt(work)
-    return work
+  get isEmpty(): boolean {
+    return this.#newestCall === undefined && (this.#resources?.size ?? 0) === 0
   }
 
-  get isEmpty(): boolean {
-    return !this.isListenedTo
+  addCall(call: OpenCall): OpenCall {
+    const list = this.#nearestOpen
+    if (list === undefined) return call
+    call.list = list
+    call.previous = list.#newestCall
+    if (call.previous !== undefined) call.previous.next = call
+    list.#newestCall = call
+    return call
+  }
+
+  removeCall(call: OpenCall): void {
+    const { previous, next } = call
+    if (previous !== undefined) previous.next = next
+    if (next === undefined) this.#newestCall = previous
+    else next.previous = previous
+    call.list = undefined
+    call.previous = undefined
+    call.next = undefined
+  }
+
+  add(resource: OpenResource): void {
+    const list = this.#nearestOpen
+    if (list === undefined) return
+    resource.list = list
+    list.#resources ??= new Set()
+    list.#resources.add(resource)
+  }
+
+  remove(resource: OpenResource): void {
+    resource.list = undefined
+    this.#resources?.delete(resource)
   }
 
   close(): void {
@@ -75,16 +109,22 @@ export class WorkList extends CancelListener {
   passOn(): void {
     this.close()
     for (const work of this.all()) {
-      work.unlink()
-      this.add(work)
+      if (work instanceof OpenCall) {
+        this.removeCall(work)
+        this.addCall(work)
+      } else {
+        this.remove(work)
+        this.add(work)
+      }
     }
   }
 
+  /** The calls and then the other work, each oldest first. */
   all(): OpenWork[] {
-    return this.inner as OpenWork[]
+    const calls: OpenWork[] = []
+    for (let call = this.#newestCall; call !== undefined; call = call.previous) calls.push(call)
+    return [...calls.toReversed(), ...(this.#resources ?? [])]
   }
-
-  protected override onCancelled(): void {}
 
   get #nearestOpen(): WorkList | undefined {
     if (!this.#isClosed) return this
@@ -105,7 +145,7 @@ export function trackCall<T>(work: WorkList | undefined, doing: string, steps: P
       throw error
     },
   )
-  const call = work.add(new OpenCall({ doing }, outcome))
+  const call = work.addCall(new OpenCall({ doing }, outcome))
   return outcome
 }
 

@@ -230,7 +230,7 @@ export class Lane implements CallLane {
     scope.link(call)
     this.send(call)
     await call.untilSent()
-    call.unlink()
+    call.detach()
     return call
   }
 

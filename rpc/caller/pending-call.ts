@@ -71,6 +71,9 @@ export class PendingCall extends CancelListener implements RunningCall {
   #group: CallGroup | undefined
   #groupLink: GroupLink | undefined
   #open: OpenCall | undefined
+  /** The deadline that the callee has, if any. */
+  #sentDeadline: number | undefined
+  #hasExtended = false
   #deadlineLink: DeadlineLink | undefined
   #limiter: CallLimiter | undefined
   #sending: PromiseWithResolvers<void> | undefined
@@ -143,12 +146,19 @@ export class PendingCall extends CancelListener implements RunningCall {
 
   /** Makes a nursery wait for the call. */
   listIn(work: WorkList): void {
-    this.#open = work.add(new OpenCall(this, this.outcome))
+    this.#open = work.addCall(new OpenCall(this, this.outcome))
   }
 
-  /** Passes a later deadline on to the callee, as when the block that had the earlier one has ended. */
-  followDeadline(sent: number): void {
-    this.#deadlineLink = new DeadlineLink(this, sent, () => this.#lane?.sendExtension(this))
+  /** Records the deadline that is sent with the request. */
+  noteDeadline(sent: number): void {
+    this.#sentDeadline = sent
+  }
+
+  /** Leaves the forwarding of cancels to the code that has made the call. It still follows its scope's deadline. */
+  detach(): void {
+    this.unlink()
+    if (this.#settled || this.#sentDeadline === undefined) return
+    this.#deadlineLink = new DeadlineLink(() => this.onDeadlineMoved())
     this.#scope?.link(this.#deadlineLink)
   }
 
@@ -221,8 +231,7 @@ export class PendingCall extends CancelListener implements RunningCall {
     if (this.#reason !== undefined && isOwnFailure(error)) this.#reportCleanUp(error, this.#reason)
     if (this.#settled) return
     if (this.#reason === undefined && isDeadline(error)) {
-      if (this.#deadlineLink?.hasExtended === true && this.deadline > now() + DEADLINE_SKEW_MS)
-        return this.#fail(explainStaleDeadline(error))
+      if (this.#hasExtended && this.deadline > now() + DEADLINE_SKEW_MS) return this.#fail(explainStaleDeadline(error))
       // The callee's timer fired first. Wait for the local deadline, whose cancel identifies the scope that expired.
       this.#outOfTime = true
       this.#timer = new LoopTimer(DEADLINE_SKEW_MS, () => this.#fail(error))
@@ -237,6 +246,15 @@ export class PendingCall extends CancelListener implements RunningCall {
 
   protected override onCancelled(reason: Cancelled): void {
     this.cancel(reason)
+  }
+
+  /** Passes a later deadline on to the callee, as when the block that had the earlier one has ended. */
+  protected override onDeadlineMoved(): void {
+    const { deadline } = this
+    if (this.id === 0 || this.#sentDeadline === undefined || deadline <= this.#sentDeadline) return
+    this.#sentDeadline = deadline
+    this.#hasExtended = true
+    this.#lane?.sendExtension(this)
   }
 
   /** The scope, if the call is the user's own. */
@@ -305,28 +323,19 @@ class GroupLink extends CancelListener {
   }
 }
 
-/** Notices when the deadline of a sent call has become later. */
+/** Listens only for later deadlines. */
 class DeadlineLink extends CancelListener {
-  hasExtended = false
-  readonly #call: PendingCall
-  readonly #extend: () => void
-  #sent: number
+  readonly #onMoved: () => void
 
-  constructor(call: PendingCall, sent: number, extend: () => void) {
+  constructor(onMoved: () => void) {
     super()
-    this.#call = call
-    this.#sent = sent
-    this.#extend = extend
+    this.#onMoved = onMoved
   }
 
   protected override onCancelled(): void {}
 
   protected override onDeadlineMoved(): void {
-    const { deadline } = this.#call
-    if (deadline <= this.#sent) return
-    this.#sent = deadline
-    this.hasExtended = true
-    this.#extend()
+    this.#onMoved()
   }
 }
 

@@ -34,7 +34,7 @@ export function sendRequest(frames: FrameStream, id: number, call: PendingCall):
   const sentId = withUser(functionId, call.scope)
   const { deadline } = call
   const timeoutMs = remaining(deadline)
-  if (timeoutMs > 0) call.followDeadline(deadline)
+  if (timeoutMs > 0) call.noteDeadline(deadline)
   const limit = laneLimit(frames)
   const encoded = encodeAhead(args, limit)
   if (!isLarge(encoded, limit)) {
