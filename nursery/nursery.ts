@@ -153,13 +153,12 @@ export async function openNursery<T>(
   const { depth, graceMs } = runtime.options
   const settings = nurserySettings(options, depth, graceMs)
   const block = new NurseryBlock(runtime, new CancelScope(currentScope()), settings)
-  const ended = runtime.track(block, async () => await block.run(body))
-  const inner = new InnerNursery(block, ended)
-  block.work.outer?.add(inner)
+  const ended = runtime.track(block, () => block.run(body))
+  const listed = block.work.outer?.add(new InnerNursery(block, ended))
   try {
     return await ended
   } finally {
-    inner.unlink()
+    listed?.unlink()
   }
 }
 
@@ -178,8 +177,8 @@ class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
   readonly #supervisor: Supervisor | undefined
   readonly #unread = new Set<RemoteStream<unknown>>()
   readonly #mainTasks: MainTasks
-  /** The scope's listeners, which must not move to the enclosing block. */
-  readonly #unlinks: (() => void)[] = []
+  /** Removes its listener, which must not move to the enclosing block. */
+  readonly #unlink: () => void
   #ownCancel: Cancelled | undefined
   #bodyName = ''
   runningBody: string | undefined
@@ -193,11 +192,8 @@ class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
     this.recorder = new NurseryRecorder(runtime.actor.name, (fact) => runtime.events.emit(fact))
     this.#group = new TaskGroup(runtime.actor.name, scope, (id) => runtime.children.find(id)?.endedFor)
     this.#mainTasks = new MainTasks(runtime, this.#group, scope)
-    // The nursery waits for its actors to shut down anyway, so let its calls wait as long for clean-up errors.
-    this.#onCancel(() => {
-      scope.ackMs = Math.min(MAX_TIMEOUT_MS, settings.graceMs * 1.25 + LATE_OUTCOME_MS)
-    })
     this.#supervisor = this.#supervise()
+    this.#unlink = scope.onCancel((reason) => this.#onCancel(reason))
   }
 
   get [UNSENDABLE](): string {
@@ -250,7 +246,7 @@ class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
     const unlink = this.scope.belongsTo(actor) ? undefined : actor.onCancel((reason) => this.scope.cancel(reason))
     const unwatch = warnIfCancelIgnored(this.scope, 'a nursery', () => this.#unboundedWork(), this.graceMs)
     this.#bodyName = body.name
-    this.runningBody = body.name
+    this.runningBody = this.#bodyName
     try {
       value = await this.scope.run(async () => await body(this))
     } catch (error) {
@@ -264,7 +260,7 @@ class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
     if (!this.work.isEmpty) await endOpenWork(this, value)
     unwatch()
     unlink?.()
-    for (const unlinkOwn of this.#unlinks) unlinkOwn()
+    this.#unlink()
     this.scope.end()
     this.recorder.close()
     this.#group.throwFailures()
@@ -415,17 +411,17 @@ class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
     const { strategy } = this.#settings
     if (strategy === 'one-cancels-all') return undefined
     const settings = { ...this.#settings, strategy }
-    const supervisor = new Supervisor({
+    return new Supervisor({
       actor: this.#runtime.actor.name,
       settings,
       onFailure: (error) => this.#group.fail(error),
     })
-    this.#onCancel((reason) => this.#group.track(supervisor.close(reason)))
-    return supervisor
   }
 
-  #onCancel(callback: (reason: Cancelled) => void): void {
-    this.#unlinks.push(this.scope.onCancel(callback))
+  #onCancel(reason: Cancelled): void {
+    // The nursery waits for its actors to shut down anyway, so let its calls wait as long for clean-up errors.
+    this.scope.ackMs = Math.min(MAX_TIMEOUT_MS, this.graceMs * 1.25 + LATE_OUTCOME_MS)
+    if (this.#supervisor !== undefined) this.#group.track(this.#supervisor.close(reason))
   }
 
   #recordEnd(recorder: ChildRecorder, error: unknown): void {

@@ -1,41 +1,45 @@
 // What a nursery has begun in other actors. `nursery/end-open-work.ts` ends it.
 
+/** An entry of a {@link WorkList}. Linking it is cheaper than a Set, and every call in a nursery pays for that. */
+export abstract class OpenWork {
+  /** What the user's code holds: a promise, a stream or a context. */
+  handle: object | undefined
+  list: WorkList | undefined
+  previous: OpenWork | undefined
+  next: OpenWork | undefined
+  /** Describes the work in warnings. */
+  abstract get what(): string
+
+  unlink(): void {
+    this.list?.remove(this)
+  }
+}
+
 /** A call that has no outcome yet. Its nursery waits for it. */
-export class OpenCall {
-  /** What the user's code holds. */
-  readonly handle: Promise<unknown>
+export class OpenCall extends OpenWork {
   /** Set by a nursery that waits. */
   onEnd: ((error: unknown) => void) | undefined
-  /** Its list, and its neighbours there. Linking is cheaper than a Set, and every call in a nursery pays for it. */
-  list: WorkList | undefined
-  previous: OpenCall | undefined
-  next: OpenCall | undefined
   readonly #call: { readonly doing: string }
 
   constructor(call: { readonly doing: string }, outcome: Promise<unknown>) {
+    super()
     this.#call = call
     this.handle = outcome
   }
 
-  /** Describes the call in warnings. */
   get what(): string {
     return this.#call.doing
   }
 
   /** @param error undefined if the call has succeeded */
   end(error?: unknown): void {
-    this.list?.removeCall(this)
+    this.unlink()
     this.onEnd?.(error)
   }
 }
 
 /** Work that would not end by itself, such as a stream. Its nursery closes it, unless it is in use. */
-export abstract class OpenResource {
-  /** What the user's code holds. */
-  handle: object | undefined
-  list: WorkList | undefined
-  /** Describes the work in warnings. */
-  abstract get what(): string
+export abstract class OpenResource extends OpenWork {
   abstract get isInUse(): boolean
 
   /**
@@ -44,20 +48,13 @@ export abstract class OpenResource {
    * @param nursery names the nursery in the error of a later use
    */
   abstract close(nursery: string): Promise<void>
-
-  unlink(): void {
-    this.list?.remove(this)
-  }
 }
 
-export type OpenWork = OpenCall | OpenResource
-
-/** The open work of one nursery, or of an operator in it. Work that begins after {@link close} goes to the enclosing list. */
+/** The open work of one nursery, or of an operator in it. */
 export class WorkList {
   /** The list of the enclosing nursery. */
   readonly outer: WorkList | undefined
-  #newestCall: OpenCall | undefined
-  #resources: Set<OpenResource> | undefined
+  #newest: OpenWork | undefined
   #isClosed = false
 
   constructor(outer: WorkList | undefined) {
@@ -65,40 +62,28 @@ export class WorkList {
   }
 
   get isEmpty(): boolean {
-    return this.#newestCall === undefined && (this.#resources?.size ?? 0) === 0
+    return this.#newest === undefined
   }
 
-  addCall(call: OpenCall): OpenCall {
+  /** Work that begins after {@link close} goes to the enclosing nursery, if there is one. */
+  add<Work extends OpenWork>(work: Work): Work {
     const list = this.#nearestOpen
-    if (list === undefined) return call
-    call.list = list
-    call.previous = list.#newestCall
-    if (call.previous !== undefined) call.previous.next = call
-    list.#newestCall = call
-    return call
+    if (list === undefined) return work
+    work.list = list
+    work.previous = list.#newest
+    if (work.previous !== undefined) work.previous.next = work
+    list.#newest = work
+    return work
   }
 
-  removeCall(call: OpenCall): void {
-    const { previous, next } = call
+  remove(work: OpenWork): void {
+    const { previous, next } = work
     if (previous !== undefined) previous.next = next
-    if (next === undefined) this.#newestCall = previous
+    if (next === undefined) this.#newest = previous
     else next.previous = previous
-    call.list = undefined
-    call.previous = undefined
-    call.next = undefined
-  }
-
-  add(resource: OpenResource): void {
-    const list = this.#nearestOpen
-    if (list === undefined) return
-    resource.list = list
-    list.#resources ??= new Set()
-    list.#resources.add(resource)
-  }
-
-  remove(resource: OpenResource): void {
-    resource.list = undefined
-    this.#resources?.delete(resource)
+    work.list = undefined
+    work.previous = undefined
+    work.next = undefined
   }
 
   close(): void {
@@ -109,21 +94,16 @@ export class WorkList {
   passOn(): void {
     this.close()
     for (const work of this.all()) {
-      if (work instanceof OpenCall) {
-        this.removeCall(work)
-        this.addCall(work)
-      } else {
-        this.remove(work)
-        this.add(work)
-      }
+      this.remove(work)
+      this.add(work)
     }
   }
 
-  /** The calls and then the other work, each oldest first. */
+  /** Oldest first. */
   all(): OpenWork[] {
-    const calls: OpenWork[] = []
-    for (let call = this.#newestCall; call !== undefined; call = call.previous) calls.push(call)
-    return [...calls.toReversed(), ...(this.#resources ?? [])]
+    const all: OpenWork[] = []
+    for (let work = this.#newest; work !== undefined; work = work.previous) all.push(work)
+    return all.toReversed()
   }
 
   get #nearestOpen(): WorkList | undefined {
@@ -145,7 +125,7 @@ export function trackCall<T>(work: WorkList | undefined, doing: string, steps: P
       throw error
     },
   )
-  const call = work.addCall(new OpenCall({ doing }, outcome))
+  const call = work.add(new OpenCall({ doing }, outcome))
   return outcome
 }
 

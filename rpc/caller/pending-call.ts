@@ -146,7 +146,7 @@ export class PendingCall extends CancelListener implements RunningCall {
 
   /** Makes a nursery wait for the call. */
   listIn(work: WorkList): void {
-    this.#open = work.addCall(new OpenCall(this, this.outcome))
+    this.#open = work.add(new OpenCall(this, this.outcome))
   }
 
   /** Records the deadline that is sent with the request. */
