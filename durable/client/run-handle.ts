@@ -13,6 +13,7 @@ import { HAS_TRANSACTION, type SqlRequest, START_MODE, type StartMode } from '..
 import { type Emitted, type RunState, untilEnded } from '../kind/run-state.ts'
 import { modeOf, readStartOptions } from '../kind/start-options.ts'
 import type { RunStartOptions, WorkflowRun } from '../kind/workflow-types.ts'
+import { trackCall } from '../../node/scopes/open-work.ts'
 import { watcher } from '../../rpc/streams/watcher.ts'
 import type { RequestWriter } from './request-writer.ts'
 import { awaitResult } from './await-result.ts'
@@ -86,7 +87,8 @@ export class RunHandle implements WorkflowRun {
   async retry(options: RunRetryOptions = {}): Promise<boolean> {
     if (this[HAS_TRANSACTION])
       throw new InvalidArgument("a retry cannot join a transaction: call it after the commit, without 'transaction'")
-    return await (await import('./retry-runs.ts')).retryRun(this, options)
+    const retrying = import('./retry-runs.ts').then(({ retryRun }) => retryRun(this, options))
+    return await trackCall(currentScope().work, `retrying a run of '${this.workflow}'`, retrying)
   }
 
   async result(): Promise<unknown> {

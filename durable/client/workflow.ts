@@ -1,4 +1,6 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { trackCall } from '../../node/scopes/open-work.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
@@ -73,8 +75,16 @@ export function workflow<
   offerToCheck(kind)
   const changeMany =
     (act: BulkAct) =>
-    async (filter: BulkOptions): Promise<BulkReport> =>
-      await (await import('./retry-runs.ts')).changeMany(act, module as Workflow, filter)
+    (filter: BulkOptions): Promise<BulkReport> => {
+      const changing = import('./retry-runs.ts').then((code) => code.changeMany(act, module as Workflow, filter))
+      return trackCall(currentScope().work, `calling ${act}() of '${name}'`, changing)
+    }
+  const changePause =
+    (act: 'pause' | 'resume') =>
+    (...args: unknown[]): Promise<unknown> => {
+      const changing = import('./change-pause.ts').then((code) => code.changePause(act, name, args))
+      return trackCall(currentScope().work, `calling ${act}() of '${name}'`, changing)
+    }
   // The methods are not enumerable, because a module is copied to the actors that serve it.
   return Object.defineProperties(module, {
     [KIND]: { value: kind },
@@ -84,12 +94,8 @@ export function workflow<
     erase: { value: erase },
     retry: { value: changeMany('retry') },
     cancel: { value: changeMany('cancel') },
-    pause: {
-      value: async (...args: unknown[]) => await (await import('./change-pause.ts')).changePause('pause', name, args),
-    },
-    resume: {
-      value: async (...args: unknown[]) => await (await import('./change-pause.ts')).changePause('resume', name, args),
-    },
+    pause: { value: changePause('pause') },
+    resume: { value: changePause('resume') },
   }) as never
 }
 

@@ -13,6 +13,7 @@ import {
   shield,
   topic,
   watchActors,
+  workflow,
 } from '../../index.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { failureOf } from '../support/failure-of.ts'
@@ -73,6 +74,23 @@ describe('a nursery waits for a forgotten call', () => {
     )
     expect([...running, ...finished]).toEqual([])
   })
+})
+
+test('a nursery waits for the forgotten changes of a workflow', async () => {
+  const orders = workflow(import.meta, 'desk-order', async () => {})
+  await here.mesh.startActor('replica', { modules: [orders] })
+  for (const change of [() => orders.pause(), () => orders.resume(), () => orders.get('1').retry()]) {
+    let hasEnded = false
+    await here.mesh.act(() =>
+      openNursery(() => {
+        void Promise.allSettled([change()]).then(() => {
+          hasEnded = true
+        })
+      }),
+    )
+    await nextTurn()
+    expect(hasEnded).toBe(true)
+  }
 })
 
 test("a failure waits for a sibling's clean-up, and logs the error that Promise.all drops", async () => {
