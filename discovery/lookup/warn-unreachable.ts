@@ -31,3 +31,9 @@ export function warnUnreachable({ directory }: Discovery, record: ActorRecord): 
   const actor = showActor({ name: record.name, id: record.peerId })
   areaLog('discovery').warn(`${actor} is known but cannot be reached: ${why}, ${REACH_ADVICE}`)
 }
+
+/** Says why this actor cannot connect to a living one. It names both, and the cure. */
+export function explainNoRoute({ self, directory }: Discovery, peerId: string): string {
+  const other = showActor({ name: directory.get(peerId)?.name ?? 'an actor', id: peerId })
+  return `${showActor(self)} has no route to ${other}. If a firewall or NAT hides its program, ${REACH_ADVICE}`
+}
