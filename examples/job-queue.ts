@@ -1,4 +1,4 @@
-// A job queue whose dispatcher (the desk) runs on the mesh's arbiter and moves when a new arbiter is elected.
+// A job queue whose dispatcher (the desk) is a singleton: it runs in one program, and moves when that is lost.
 //   node examples/job-queue.ts worker --listen /ip4/0.0.0.0/tcp/4001     on each host; omit --listen on one machine
 //   node examples/job-queue.ts customer --jobs 40                        anywhere in the mesh
 // The customer resubmits each job until it has a result, so every job runs at least once. It counts only once: the
@@ -17,7 +17,7 @@ import {
   type Portal,
   RemoteActorError,
   run,
-  runOnArbiter,
+  singleton,
   sleep,
   waitForActor,
 } from 'greenroom'
@@ -59,12 +59,12 @@ async function freeWorker(): Promise<Portal> {
 }
 const desk = expose(import.meta, { perform }, 'desk')
 
-/** Every program calls this, but only the current arbiter runs the desk. */
+/** Every program calls this, but only one at a time runs the desk. */
 async function keepDesk(): Promise<void> {
-  await runOnArbiter(async ({ term, token }) => {
+  await singleton('desk', async ({ token }) => {
     await openNursery(async (nursery) => {
       await nursery.startActor('desk', { modules: [desk], statespace: { token } })
-      console.log(`the desk is here, in term ${term}`)
+      console.log('the desk is here')
     })
   })
 }

@@ -1,4 +1,5 @@
 import { waitForLeadership, type Leadership } from '../discovery/arbiter/leadership.ts'
+import { memberDiscovery } from '../discovery/shell/discovery.ts'
 import { checkActorName } from '../node/input/actor-name.ts'
 import { currentActor } from '../node/actor/current-actor.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
@@ -7,6 +8,7 @@ import { type OptionTypes, readOptions, showGiven } from '../node/input/read-opt
 import { cancelScope } from '../node/scopes/timeouts.ts'
 import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
 import { openNursery } from './nursery.ts'
+import { arbiterWorkers, warnOfIdleArbiters } from './warn-idle-arbiter.ts'
 
 /** Options for `runOnArbiter` with a module. */
 export interface RunOnArbiterOptions {
@@ -17,8 +19,10 @@ export interface RunOnArbiterOptions {
 const RUN_ON_ARBITER_OPTIONS: OptionTypes<RunOnArbiterOptions> = { name: option.checkedBy(checkActorName) }
 
 /**
- * Runs a function or serves a module on one root at a time: the current arbiter. Call it in every root that may take
- * over the work. A cancel point.
+ * Runs a function or serves a module on one root at a time: the current arbiter. A cancel point.
+ *
+ * Every root of the mesh must call it. While the arbiter is one that has not, such as `greenroom up`, the work runs
+ * nowhere, and the callers warn after 10 s. Prefer {@link singleton}, which runs in one of its callers.
  *
  * A function runs in this process whenever this root is the arbiter, and is cancelled before the arbiter's lease
  * expires. The next arbiter waits one lease before it starts: 1.5 s in profile `loopback`, 3 s in `lan` and 10 s in
@@ -52,6 +56,13 @@ export async function runOnArbiter<T>(
 ): Promise<T> {
   const checked = readOptions('runOnArbiter', options, RUN_ON_ARBITER_OPTIONS)
   const body = typeof work === 'function' ? work : serve<T>(work, checked)
+  const discovery = memberDiscovery()
+  arbiterWorkers.add(discovery)
+  const stopWarning = warnOfIdleArbiters(discovery)
+  return await runWhileArbiter(body).finally(stopWarning)
+}
+
+async function runWhileArbiter<T>(body: (leadership: Leadership) => T | Promise<T>): Promise<T> {
   for (;;) {
     const leadership = await waitForLeadership()
     try {

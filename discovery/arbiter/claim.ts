@@ -1,7 +1,9 @@
+import { areaLog } from '../../node/actor/log.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import {
   FencedOut,
+  GreenroomError,
   InvalidArgument,
   LimitExceeded,
   NameTaken,
@@ -21,6 +23,7 @@ import { coreLimits } from '../core/registry/limits.ts'
 import type { ClaimLimit } from '../core/state/claim-messages.ts'
 import { memberDiscovery, type Discovery, type Observation } from '../shell/discovery.ts'
 import { fencingToken, type FencingToken } from './fencing-token.ts'
+import { type Silence, watchSilence } from './watch-silence.ts'
 
 /** Claims that one actor holds or waits for. @limit Discovery */
 export const MAX_CLAIMS_PER_ACTOR = coreLimits.claimsPerActor
@@ -78,8 +81,12 @@ let lastId = 0
  * and 40 s). Without a declared quorum, both sides of a partition may grant the same name. When it heals, the claim
  * with the lower token is lost.
  *
+ * A claim that gets no answer warns, after 4.5, 9 or 15 s, and goes on waiting. The warning names the actors between
+ * which a route is missing, or says that no arbiter is elected.
+ *
  * @param name 1 to 256 bytes; unrelated to actor names
  * @throws NameTaken with `wait: false`, when another claim holds the name
+ * @throws GreenroomError `NO_ROUTE` with `wait: false`, in place of the warning that the arbiter cannot be reached
  * @throws LimitExceeded above 64 claims per actor, 10,000 per mesh or 1,000 waiting for one name
  * @throws Cancelled when the scope is cancelled; use `failAfter` for a timeout
  * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
@@ -105,6 +112,7 @@ export async function claim(name: string, options: ClaimOptions = {}): Promise<C
   const held = new HeldName(discovery, ++lastId, name, wait)
   const waiting = beginWait(`waiting for the name '${name}'`)
   const unlink = scope.onCancel((reason) => held.giveUp(reason))
+  const unwatch = watchSilence(discovery, (silence) => held.onSilence(silence))
   try {
     await untilCancelled(discovery.life, held.granted())
     return held
@@ -113,6 +121,7 @@ export async function claim(name: string, options: ClaimOptions = {}): Promise<C
     noteInterrupted(error, waiting.what)
     throw error
   } finally {
+    unwatch()
     unlink()
     endWait(waiting)
   }
@@ -159,6 +168,11 @@ class HeldName implements Claim {
 
   giveUp(reason: Error): void {
     this.#granted.reject(reason)
+  }
+
+  onSilence({ hasArbiter, why }: Silence): void {
+    if (hasArbiter && !this.#wait) this.giveUp(new GreenroomError('NO_ROUTE', `cannot claim '${this.name}': ${why}`))
+    else areaLog('discovery').warn(`the claim of '${this.name}' waits, because ${why}`)
   }
 
   check(): void {

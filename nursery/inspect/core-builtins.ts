@@ -13,7 +13,16 @@ import { serve } from '../../rpc/functions/define-builtin.ts'
 import { CHECK_CALL, DRAIN, INVOKE, INVOKE_STREAM } from '../../rpc/builtins.ts'
 import { BANS } from '../../discovery/admission/builtins.ts'
 import { LOOK } from '../../discovery/shell/builtins.ts'
-import { DRAIN_TREE, END_CHILD, KILL, MEMBER_DRAINING, USE_SERVICE, WITNESS } from '../runtime/builtins.ts'
+import { arbiterWorkers } from '../warn-idle-arbiter.ts'
+import {
+  DRAIN_TREE,
+  END_CHILD,
+  KILL,
+  MEMBER_DRAINING,
+  RUNS_ON_ARBITER,
+  USE_SERVICE,
+  WITNESS,
+} from '../runtime/builtins.ts'
 import { ERRORS, MAX_LISTED_ERRORS, OBSERVE, SET_LOG_LEVEL, TREE, VITALS } from '../events/builtins.ts'
 import type { FunctionKind } from '../../rpc/functions/exposed.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
@@ -113,6 +122,7 @@ export const core: Feature = {
     }),
     serve(USE_SERVICE, ({ drain }, peer) => drain.addCaller(peer)),
     serve(MEMBER_DRAINING, async ({ drain }, peer, isLast) => await drain.releasePeer(peer, isLast)),
+    serve(RUNS_ON_ARBITER, ({ discovery }) => arbiterWorkers.has(discovery)),
     // The guard has done the work.
     serve(CHECK_CALL, () => {}),
     serve(INVOKE, invoke('value')),

@@ -68,3 +68,11 @@ export const MEMBER_DRAINING = defineBuiltin({
   needs: 'membership',
   args: [['isLast?', isTrue]],
 })
+
+/** Whether this root has called `runOnArbiter`. Releases up to 0.6.0 lack it. */
+export const RUNS_ON_ARBITER = defineBuiltin({
+  name: 'runsOnArbiter',
+  needs: 'membership',
+  args: [],
+  result: returns<boolean>(),
+})

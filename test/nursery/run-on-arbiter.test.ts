@@ -12,6 +12,7 @@ import {
   runOnArbiter,
   sleep,
 } from '../../index.ts'
+import { redirectLogs } from '../../node/actor/log.ts'
 import { cutOff, fakeClock, openTestMesh, type TestActor } from '../../testing/index.ts'
 import { advanceUntil } from '../support/advance-until.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
@@ -67,6 +68,23 @@ describe('runOnArbiter', () => {
         nursery.cancel()
       })
     })
+  })
+
+  test.each([
+    ['warns once if the arbiter has not called it', false],
+    ['does not warn if the arbiter has called it', true],
+  ])('%s', async (_, isCalled) => {
+    const lines: string[] = []
+    using _logs = { [Symbol.dispose]: redirectLogs((line) => lines.push(line)) }
+    using clock = fakeClock({ mesh: true })
+    await using mesh = await openTestMesh({ mesh: 'idle', arbiter: { quorum: ['host'] } })
+    const host = await mesh.startActor('host')
+    const web = await mesh.startActor('web')
+    void failureOf(web.act(() => runOnArbiter(() => sleep(600_000))))
+    if (isCalled) await advanceUntil(clock, 'the work has run', host.act(rule))
+    await clock.advance(25_000)
+    const warning = expect.stringMatching(/the arbiter '?host.* has not called it: use singleton/)
+    expect(lines.filter((line) => line.includes('runOnArbiter'))).toEqual(isCalled ? [] : [warning])
   })
 
   test('cancels the work of a cut-off arbiter before its successor starts', async () => {

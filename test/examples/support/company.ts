@@ -91,7 +91,7 @@ export async function visitGreeters(stage: Stage): Promise<void> {
 /** The arbiter is lost while it hands out work: every job is done, and counts once. */
 export async function queueJobs(stage: Stage): Promise<void> {
   await using arbiter = await stage.start('job-queue', ['worker'], 0)
-  await arbiter.waitForLine('the desk is here, in term 1', LIMIT)
+  await arbiter.waitForLine('the desk is here', LIMIT)
   await using worker = await stage.start('job-queue', ['worker'], 1)
   await using customer = await stage.start('job-queue', ['customer', '--jobs', '30'], 2)
   await customer.waitForLine(/^job 5:/, LIMIT)
@@ -100,7 +100,7 @@ export async function queueJobs(stage: Stage): Promise<void> {
   const results = customer.stdout.filter((line) => line.startsWith('job ')).toSorted()
   expect(results).toEqual(Array.from({ length: 30 }, (_, i) => `job ${i + 1}: ${(i + 1) ** 2}`).toSorted())
   expect(customer.stdout.at(-1)).toMatch(/^30 jobs are done, each of them once, by 2 desks \(\d+ results refused\)$/)
-  // the next arbiter is one of the other two
-  expect([...worker.stdout, ...customer.stdout].join('\n')).toMatch(/^the desk is here, in term \d+$/m)
+  // the next desk is in one of the other two
+  expect([...worker.stdout, ...customer.stdout].join('\n')).toMatch(/^the desk is here$/m)
   await leave(worker)
 }
