@@ -60,7 +60,9 @@ async function serve(
   const subscriptions = await Promise.all(
     topics.map(
       async (name) =>
-        await topic(name).subscribe({ onLag: (missed) => warn(`${missed} messages of ${name} were lost`) }),
+        await topic(name).subscribe({
+          onLag: (missed) => warn(`${missed === Infinity ? 'some' : missed} messages of ${name} were lost`),
+        }),
     ),
   )
   const servers: { rep?: LocalServer; pub?: LocalServer } = {}

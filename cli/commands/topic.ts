@@ -1,13 +1,15 @@
 import { addAbortSignal } from 'node:stream'
-import { ActorDied, currentSignal, LimitExceeded, type Portal } from '../../index.ts'
+import { ActorDied, currentSignal, LimitExceeded, type Portal, sleep } from '../../index.ts'
 import { MAX_TOPIC_MESSAGE_BYTES } from '../../patterns/topic/batch.ts'
+import { flushAtRoot } from '../../patterns/topic/flush-at-root.ts'
 import { Outbox } from '../../patterns/topic/outbox.ts'
 import { lacksTopics } from '../../patterns/topic/peer.ts'
 import { readSubscription } from '../../patterns/topic/read-subscription.ts'
 import { readTopicName } from '../../patterns/topic/topic-name.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isStopping } from '../../rpc/caller/refusals.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { PUBLISH } from '../../patterns/topic/builtins.ts'
+import { PUBLISH, TOPIC_MISSING_ROUTES } from '../../patterns/topic/builtins.ts'
 import { CommandError, EXIT } from '../kit/command-error.ts'
 import { readLines, readValue } from '../kit/input/read-input.ts'
 import type { MeshView } from '../kit/mesh/mesh-view.ts'
@@ -18,6 +20,8 @@ import { toJson } from '../kit/output/value.ts'
 import { currentIo } from '../kit/io.ts'
 import type { TopicOptions } from '../declare/topics.ts'
 
+/** Milliseconds between the questions of `subscribe` for publishers without a route. */
+const ROUTES_POLL_MS = 2_000
 const STANDARD_INPUT = Symbol('standard input')
 
 /** Publishes the arguments, and for `-` or no argument each line of the standard input. Returns the exit code. */
@@ -45,7 +49,7 @@ export async function publish(
       await outbox.sent()
       currentSignal().throwIfAborted()
       await outbox.flush()
-      await ask(root, PUBLISH, [], true)
+      await flushAtRoot(ask(root, PUBLISH, [], true))
     }
   }
   return await within(options.timeout, async () => await withMesh(options, send))
@@ -75,6 +79,9 @@ export async function subscribe(topic: string, options: TopicOptions['subscribe'
   const follow = async (): Promise<number> =>
     await withMesh({ ...options, follow: true }, async (meshView, output) => {
       const root = await rootWithTopics(meshView)
+      const watching = new CancelScope(currentScope())
+      // The subscription reports a lost root itself, and a root of an older release knows of no missing route.
+      watching.run(noteMissingRoutes, root, name, (text: string) => output.note(visible(text))).catch(() => {})
       try {
         await readSubscription(root, name, {
           onSubscribed: () => output.note(`subscribed to ${visible(name)}`),
@@ -95,10 +102,23 @@ export async function subscribe(topic: string, options: TopicOptions['subscribe'
         if (!(error instanceof ActorDied || isStopping(error))) throw error
         const why = `the subscription has ended, because its root ${visible(root.name)} is gone: subscribe again`
         throw new CommandError('NOBODY_THERE', EXIT.unreachable, why)
+      } finally {
+        watching.cancel('the subscription has ended')
+        watching.close()
       }
       return code
     })
   return await within(options.timeout, follow)
+}
+
+/** Reports each publisher to which the root has no route, once for each outage, until it is cancelled. */
+async function noteMissingRoutes(root: Portal, topic: string, note: (text: string) => void): Promise<never> {
+  for (let known: readonly string[] = []; ;) {
+    await sleep(ROUTES_POLL_MS)
+    const reasons = await ask(root, TOPIC_MISSING_ROUTES, topic)
+    for (const reason of reasons) if (!known.includes(reason)) note(`a publisher's messages do not arrive: ${reason}`)
+    known = reasons
+  }
 }
 
 /** The command does not join the mesh, so a root acts for it: the connected one, or else the oldest that can. */

@@ -2,6 +2,8 @@
 export interface Adverts {
   /** The hashes of the topics that its tree has published, four bytes each. `true` stands for any topic. */
   readonly publishes: Uint8Array | true
+  /** The topics that it subscribes to and of which a publisher does not answer it, in the same form. */
+  readonly awaits?: Uint8Array | true | undefined
   /** A digest of the revocations that its machine stores, if there are any. */
   readonly revocations?: Uint8Array | undefined
 }
@@ -9,8 +11,9 @@ export interface Adverts {
 export const NO_ADVERTS: Adverts = { publishes: new Uint8Array() }
 
 /** The entries for a record's list of keys. */
-export function advertEntries({ publishes, revocations }: Adverts): [key: string, value: unknown][] {
+export function advertEntries({ publishes, awaits, revocations }: Adverts): [key: string, value: unknown][] {
   const entries: [string, unknown][] = [['publishes', publishes === true ? true : Buffer.from(publishes)]]
+  if (awaits !== undefined) entries.push(['awaits', awaits === true ? true : Buffer.from(awaits)])
   if (revocations !== undefined) entries.push(['revocations', Buffer.from(revocations)])
   return entries
 }

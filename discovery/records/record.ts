@@ -194,6 +194,7 @@ const metaShape = v.pipe(
     profile: v.lenient(v.matching('a profile', isProfileName)),
     // A root without `publishes` is treated like one of a release before 0.4.0.
     publishes: v.lenient(v.matching<Uint8Array | true>('hashes of topics', isPublishes)),
+    awaits: v.lenient(v.matching<Uint8Array | true>('hashes of topics', isPublishes)),
     revocations: v.lenient(v.bytes(1, recordLimits.bytes)),
   }),
 )
@@ -225,7 +226,7 @@ function readFields(fields: unknown): ActorRecord {
   if (hasParent === isRoot(record))
     throw fail('a root has no parent and names itself as root; every other actor has a parent and another root')
   if (parent === record.peerId) throw fail('parent is the actor itself')
-  const { proof, profile, publishes, revocations, modules: moreModules, kinds, ...said } = meta
+  const { proof, profile, publishes, awaits, revocations, modules: moreModules, kinds, ...said } = meta
   const listed = { modules: record.modules, groups: said.groups ?? [] }
   const { modules, groups } = joinOverflow(listed, { modules: moreModules, kinds })
   return {
@@ -235,7 +236,9 @@ function readFields(fields: unknown): ActorRecord {
     ...(hasParent && { parent }),
     ...(proof !== undefined && { proof }),
     ...(profile !== undefined && { profile }),
-    ...(publishes !== undefined && { adverts: { publishes, ...(revocations && { revocations }) } }),
+    ...(publishes !== undefined && {
+      adverts: { publishes, ...(awaits && { awaits }), ...(revocations && { revocations }) },
+    }),
   }
 }
 

@@ -71,8 +71,11 @@ export class OwnRecord {
       checkRoom(record)
       return record
     } catch (error) {
-      if (error instanceof BadRecord) return { ...plain, adverts: { ...this.#adverts, publishes: true } }
-      throw error
+      if (!(error instanceof BadRecord)) throw error
+      const { awaits, revocations } = this.#adverts
+      // That room holds only one of the two.
+      const shortest = revocations === undefined ? awaits && { awaits: true as const } : { revocations }
+      return { ...plain, adverts: { publishes: true, ...shortest } }
     }
   }
 

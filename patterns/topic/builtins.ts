@@ -1,6 +1,7 @@
 // Roots send many topics in one call. So calls between roots need only membership, and the router decides on each topic.
 import type { SignedRecord } from '../../discovery/records/record.ts'
 import * as option from '../../node/input/option-types.ts'
+import type { Need } from '../../rpc/access/needs.ts'
 import { defineBuiltin, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
 import type { Delivery, Interest, Publication, PublisherAnswer, Receipt } from './messages.ts'
 
@@ -10,7 +11,8 @@ const MAX_PEER_ID_CHARS = 128
 
 /**
  * A root publishes each `[topic, batch]` for a descendant or the command; see [Topics](#topics). Returns when there is
- * room for more; with `flush`, when other roots have confirmed that caller's messages.
+ * room for more; with `flush`, when other roots have confirmed that caller's messages. A flush fails with
+ * `NOT_DELIVERED` if a subscriber's root has no route.
  *
  * @needs `publish` of each topic, or membership for none
  */
@@ -36,9 +38,21 @@ export const PUBLISH = defineBuiltin({
 export const SUBSCRIBE = defineBuiltin({
   name: 'subscribe',
   kind: 'stream',
-  needs: ([topic]) => [rightTo('subscribe', typeof topic === 'string' ? topic.normalize() : undefined)],
+  needs: subscribeRight,
   args: [['topic', unchecked<string>()]],
   result: returns<readonly [message: unknown] | number>(),
+})
+
+/**
+ * For the command. Returns a sentence for each root that publishes the topic, and to which this one has no route.
+ *
+ * @needs `subscribe` of that topic
+ */
+export const TOPIC_MISSING_ROUTES = defineBuiltin({
+  name: 'topicMissingRoutes',
+  needs: subscribeRight,
+  args: [['topic', unchecked<string>()]],
+  result: returns<readonly string[]>(),
 })
 
 /**
@@ -88,3 +102,7 @@ export const TOPIC_REFUSED = defineBuiltin({
     ['message', unchecked<string>()],
   ],
 })
+
+function subscribeRight([topic]: readonly unknown[]): Need[] {
+  return [rightTo('subscribe', typeof topic === 'string' ? topic.normalize() : undefined)]
+}

@@ -1,6 +1,7 @@
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { Announcer } from './announcer.ts'
+import { flushAtRoot } from './flush-at-root.ts'
 import { type Deliver, Inbound } from './inbound.ts'
 import { type Publication, readDeliveries, type Receipt } from './messages.ts'
 import { Peer } from './peer.ts'
@@ -49,7 +50,7 @@ export class ChildRouter implements Router {
       this.#flushing = call.catch(() => {})
       return call
     })
-    await this.#nextFlush
+    await flushAtRoot(this.#nextFlush)
   }
 
   async onInterest(): Promise<null> {

@@ -6,6 +6,7 @@ import type { Subscription } from '../../rpc/streams/fan-out.ts'
 import { type Batch, type Messages, splitBatch } from './batch.ts'
 import { ChildRouter } from './child-router.ts'
 import { receiveDeliveries, TOPIC_PROTOCOL } from './delivery-stream.ts'
+import { unlessNotDelivered } from './flush-at-root.ts'
 import { LocalTopics } from './local-topics.ts'
 import { readPublications } from './messages.ts'
 import { Outbox } from './outbox.ts'
@@ -128,7 +129,9 @@ export class Endpoint {
 
   async #flushLate(): Promise<void> {
     await this.#outbox.flush()
-    await (this.router instanceof RootRouter ? this.router.flushAtExit() : this.router.flush())
+    await (this.router instanceof RootRouter
+      ? this.router.flushAtExit()
+      : this.router.flush().catch(unlessNotDelivered))
   }
 
   #warnOfUnsent(): void {

@@ -6,6 +6,7 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { type ArgumentsOf, ask } from '../../rpc/functions/define-builtin.ts'
 import { PUBLISH } from './builtins.ts'
 import type { Subscription } from '../../rpc/streams/fan-out.ts'
+import { flushAtRoot, unlessNotDelivered } from './flush-at-root.ts'
 import { LocalTopics } from './local-topics.ts'
 import { Outbox } from './outbox.ts'
 import { batchOf, readSubscription, sinkOf } from './read-subscription.ts'
@@ -36,12 +37,12 @@ export class GuestEndpoint {
     if (this.#link.lacks(`publish ${name}`)) return this.#send([[name, batchOf(message)]])
     const room = this.#outbox.add(name, message)
     this.#topics.get(name).published += 1
-    return this.#actorScope.cancelled ? this.flush() : room
+    return this.#actorScope.cancelled ? this.flush().catch(unlessNotDelivered) : room
   }
 
   async flush(): Promise<void> {
     await this.#outbox.flush()
-    await this.#send([], true)
+    await flushAtRoot(this.#send([], true))
   }
 
   async flushAtExit(): Promise<void> {

@@ -186,6 +186,12 @@ export class TopicLink {
     }
   }
 
+  /** Whether the peer has stalled before it confirmed all messages of one publisher, or of any. */
+  isBehind(publisher?: string): boolean {
+    if (!this.#isStalled) return false
+    return this.#pending.values().some((feed) => publisher === undefined || endOf(feed, publisher) !== undefined)
+  }
+
   /** Tells the peer where each topic ends, ahead of the queue, so that it can count what never arrives. */
   sendEnds(): void {
     const ends = Array.from(this.#pending, (feed): Delivery => {

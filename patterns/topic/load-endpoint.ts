@@ -6,8 +6,17 @@ import type { Endpoint } from './endpoint.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import { gatewayLinkOf } from '../../features/guest/feature.ts'
 import { type ResultOf, serve, type ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
-import { PUBLISH, SUBSCRIBE, TOPIC_DELIVER, TOPIC_INTEREST, TOPIC_PUBLISHER, TOPIC_REFUSED } from './builtins.ts'
+import {
+  PUBLISH,
+  SUBSCRIBE,
+  TOPIC_DELIVER,
+  TOPIC_INTEREST,
+  TOPIC_MISSING_ROUTES,
+  TOPIC_PUBLISHER,
+  TOPIC_REFUSED,
+} from './builtins.ts'
 import { answerPublisher } from './answer-publisher.ts'
+import { readTopicName } from './topic-name.ts'
 
 /** The time for sending queued messages when `main` returns or `leave()` is called without a drain. @limit Internal */
 const TOPIC_EXIT_MS = 10_000
@@ -98,6 +107,10 @@ export const topicBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
       grantsOfActor(runtime).loaded?.guard.require(peer, `subscribe ${String(name).normalize()}`)
       yield item as ResultOf<typeof SUBSCRIBE>
     }
+  }),
+  serve(TOPIC_MISSING_ROUTES, async (runtime, _peer, name) => {
+    const endpoint = await endpoints.of(runtime)?.created
+    return endpoint?.router.explainMissingPublishers?.(readTopicName(name)) ?? []
   }),
   serve(TOPIC_INTEREST, async (runtime, peer, role, interests) => {
     // A root whose tree uses no topic loads nothing. It greets the publishers of its topics when that changes.

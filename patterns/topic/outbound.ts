@@ -138,6 +138,11 @@ export class Outbound {
     await Promise.all(this.#links.values().map((link) => link.flush(publisher)))
   }
 
+  /** The peers that have stalled before they confirmed all messages of one publisher, or of any. */
+  behind(publisher?: string): string[] {
+    return [...this.#links.values()].filter((link) => link.isBehind(publisher)).map(({ peer }) => peer.id)
+  }
+
   sendEnds(): void {
     for (const link of this.#links.values()) link.sendEnds()
   }

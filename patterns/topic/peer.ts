@@ -17,10 +17,12 @@ export class Peer {
   readonly stream: StreamKeeper
   readonly #runtime: ActorRuntime
   readonly #scope: CancelScope
+  readonly #onAsk: ((id: string) => void) | undefined
   readonly #backoff = new ExponentialBackoff(FIRST_RETRY_MS, MAX_TOPIC_RETRY_MS)
 
-  constructor(runtime: ActorRuntime, parent: CancelScope, id: string) {
+  constructor(runtime: ActorRuntime, parent: CancelScope, id: string, onAsk?: (id: string) => void) {
     this.id = id
+    this.#onAsk = onAsk
     this.#runtime = runtime
     this.#scope = new CancelScope(parent)
     this.stream = new StreamKeeper(runtime, this.#scope, id)
@@ -39,6 +41,7 @@ export class Peer {
   }
 
   async ask<B extends ValueBuiltin>(builtin: B, ...args: ArgumentsOf<B>): Promise<ResultOf<B>> {
+    this.#onAsk?.(this.id)
     // The dial looks up the latest addresses.
     const target = { name: this.name, id: this.id, addresses: [] }
     const call = { functionId: builtin.id, args, timeoutMs: 0 }

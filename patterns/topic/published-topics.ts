@@ -4,12 +4,8 @@ import { describeError } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { KeptBatches } from './kept-batches.ts'
-import type { RootDirectory } from './root-directory.ts'
 import { SubscriberSearch } from './subscriber-search.ts'
 import { hashesOf } from './topic-hashes.ts'
-
-/** Topics that a root lists as published. Beyond that, every subscriber of any topic calls it. @limit Internal */
-export const MAX_ADVERTISED_TOPICS = 32
 
 /**
  * The topics that a tree has published. Its root lists them in its record, so that subscribers call only their
@@ -22,7 +18,7 @@ export class PublishedTopics {
   readonly kept = new KeptBatches()
   readonly #runtime: ActorRuntime
   readonly #scope: CancelScope
-  readonly #directory: RootDirectory
+  readonly #askInterests: (peerId: string) => Promise<void>
   /** The topics that every root knows of. */
   #announced: Set<string> | 'all' = new Set()
   /** The roots that have not answered the last search, and have been warned of. */
@@ -30,10 +26,14 @@ export class PublishedTopics {
   readonly #progress = new Condition()
   #isAnnouncing = false
 
-  constructor(runtime: ActorRuntime, scope: CancelScope, directory: RootDirectory) {
+  constructor(runtime: ActorRuntime, scope: CancelScope, askInterests: (peerId: string) => Promise<void>) {
     this.#runtime = runtime
     this.#scope = scope
-    this.#directory = directory
+    this.#askInterests = askInterests
+  }
+
+  get topics(): ReadonlySet<string> | 'all' {
+    return this.#announced
   }
 
   /** Call it before each batch is sent. */
@@ -65,11 +65,11 @@ export class PublishedTopics {
   }
 
   async #announce(topics: Set<string>): Promise<void> {
-    const areTooMany = topics.size > MAX_ADVERTISED_TOPICS
-    this.#runtime.discovery.advertise({ publishes: areTooMany || hashesOf(topics) })
-    const search = new SubscriberSearch(this.#runtime, async (peerId) => await this.#directory.askInterests(peerId))
+    const publishes = hashesOf(topics)
+    this.#runtime.discovery.advertise({ publishes })
+    const search = new SubscriberSearch(this.#runtime, this.#askInterests)
     this.#warnOfSilence(await search.run())
-    this.#announced = areTooMany ? 'all' : topics
+    this.#announced = publishes === true ? 'all' : topics
   }
 
   #warnOfSilence(failures: ReadonlyMap<string, unknown>): void {

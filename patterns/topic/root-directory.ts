@@ -1,3 +1,5 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { Adverts } from '../../discovery/records/adverts.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import { warnOfSlowness } from '../../node/actor/log.ts'
@@ -10,7 +12,7 @@ import type { Inbound } from './inbound.ts'
 import { type Interest, readInterests } from './messages.ts'
 import { lacksTopics, type Peer } from './peer.ts'
 import { TOPIC_INTEREST } from './builtins.ts'
-import { mayPublish } from './topic-hashes.ts'
+import { hashesOf, listsTopic, mayPublish } from './topic-hashes.ts'
 
 /**
  * How long `subscribe()` waits for a publisher's root that does not answer. On a new topic, `flush()` and a fast
@@ -20,6 +22,8 @@ import { mayPublish } from './topic-hashes.ts'
 export const TOPIC_ANNOUNCE_MS = 5_000
 /** Milliseconds in which a subscriber may reach a new publisher, before that one dials the subscriber. */
 const SUBSCRIBER_HEAD_START_MS = 2_000
+/** Milliseconds for which changes of the advert `awaits` are collected. */
+const AWAITS_BATCH_MS = 50
 
 interface Root {
   readonly announcer: Announcer
@@ -47,6 +51,8 @@ export class RootDirectory {
   readonly #roots = new Map<string, Root>()
   /** Roots whose interests were dropped. One that was only cut off does not know that it has to repeat them. */
   readonly #forgotten = new IdleKeys(() => {})
+  #awaits: Adverts['awaits']
+  #awaitsTimer: NodeJS.Timeout | undefined
 
   constructor(
     discovery: Discovery,
@@ -63,14 +69,25 @@ export class RootDirectory {
   /** Greets a root that has appeared, if there may be something to exchange. */
   meet({ peerId, adverts }: ActorRecord): void {
     if (peerId === this.#discovery.self.id) return
-    if (adverts === undefined || this.#forgotten.has(peerId) || this.interestsFor(peerId).length > 0) this.#open(peerId)
+    if (this.interestsFor(peerId).length > 0) void this.#confirmed([this.#open(peerId)])
+    else if (adverts === undefined || this.#forgotten.has(peerId)) this.#open(peerId)
   }
 
   /** Tells a root of the wanted topics that it has begun to publish. */
   update(previous: ActorRecord, record: ActorRecord): void {
     if (record.peerId === this.#discovery.self.id || !publishesOthers(previous, record)) return
-    for (const [topic, id] of this.interestsFor(record.peerId))
-      if (!mayPublish(previous, topic)) this.#open(record.peerId).announcer.change(topic, id)
+    const added = this.interestsFor(record.peerId).filter(([topic]) => !mayPublish(previous, topic))
+    if (added.length === 0) return
+    const root = this.#open(record.peerId)
+    for (const [topic, id] of added) root.announcer.change(topic, id)
+    void this.#confirmed([root])
+  }
+
+  /** Greets a root that awaits one of this tree's topics. This root may be able to dial it, though it cannot dial this one. */
+  greetWaiting({ peerId, adverts }: ActorRecord, topics: ReadonlySet<string> | 'all'): void {
+    const awaits = adverts?.awaits
+    if (awaits === undefined) return
+    if (topics === 'all' || topics.values().some((topic) => listsTopic(awaits, topic))) this.#open(peerId)
   }
 
   /** This root's interests in the topics that another publishes. */
@@ -117,7 +134,7 @@ export class RootDirectory {
 
   /** Tells a topic's publishers of an interest. Returns those that have not confirmed it. */
   async announce(topic: string, id: number): Promise<string[]> {
-    const roots = this.#publishers(topic).map((peerId) => this.#open(peerId))
+    const roots = this.publishersOf(topic).map((peerId) => this.#open(peerId))
     for (const { announcer } of roots) announcer.change(topic, id)
     const skipped = roots.filter(({ isSilent }) => isSilent)
     await this.#confirmed(roots)
@@ -128,7 +145,8 @@ export class RootDirectory {
   }
 
   withdraw(topic: string, id: number): void {
-    for (const peerId of this.#publishers(topic)) this.#roots.get(peerId)?.announcer.withdraw(topic, id)
+    for (const peerId of this.publishersOf(topic)) this.#roots.get(peerId)?.announcer.withdraw(topic, id)
+    if (this.#awaits !== undefined) this.#updateAwaits()
   }
 
   /** Waits for the roots to confirm the changes so far. */
@@ -137,7 +155,7 @@ export class RootDirectory {
   }
 
   /** A root without adverts that is not listed here uses no topic. It greets all others when that changes. */
-  #publishers(topic: string): string[] {
+  publishersOf(topic: string): string[] {
     const { registry } = this.#discovery.state
     const known = this.#roots.keys().filter((peerId) => mayPublish(registry.get(peerId), topic))
     const advertised = registry.roots().filter((root) => root.adverts !== undefined && mayPublish(root, topic))
@@ -157,6 +175,7 @@ export class RootDirectory {
     this.#forgotten.delete(peerId)
     peer.onClose(() => {
       this.#roots.delete(peerId)
+      if (root.isSilent) this.#updateAwaits()
       if (root.hasSubscribed) this.#forgotten.add(peerId)
     })
     announcer.send()
@@ -166,6 +185,7 @@ export class RootDirectory {
   /** A root that does not confirm in time is skipped until it answers again. */
   async #confirmed(roots: readonly Root[]): Promise<void> {
     const waiting = new Set(roots.filter(({ isSilent }) => !isSilent))
+    if (waiting.size < roots.length) this.#updateAwaits()
     if (waiting.size === 0) return
     const confirmations = Array.from(waiting, async (root) => {
       await root.announcer.confirmed()
@@ -180,7 +200,21 @@ export class RootDirectory {
           `${peer.name} does not answer: topic messages to and from its tree may be lost until it does`,
         )
       root.isSilent = true
+      this.#updateAwaits()
     }
+  }
+
+  /** Lists the wanted topics of silent publishers in this root's record, which reaches them without a route. */
+  #updateAwaits(): void {
+    this.#awaitsTimer ??= setTimeout(() => {
+      this.#awaitsTimer = undefined
+      const silent = this.#roots.entries().filter(([, { isSilent }]) => isSilent)
+      const topics = new Set(silent.flatMap(([peerId]) => this.interestsFor(peerId)).map(([topic]) => topic))
+      const awaits = topics.size === 0 ? undefined : hashesOf(topics)
+      if (this.#discovery.life.cancelled || isDeepStrictEqual(awaits, this.#awaits)) return
+      this.#awaits = awaits
+      this.#discovery.advertise({ awaits })
+    }, AWAITS_BATCH_MS).unref()
   }
 
   async #send(root: Root, changes: readonly Interest[]): Promise<void> {
@@ -203,6 +237,7 @@ export class RootDirectory {
       if (!peer.isMember || isStopping(error)) peer.close()
       throw error
     })
+    if (root.isSilent) this.#updateAwaits()
     root.isSilent = false
     if (reply !== null && !peer.isClosed) this.receive(peer.id, readInterests(reply))
     // Its own greeting may have overtaken this reply.

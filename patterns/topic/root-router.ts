@@ -1,6 +1,6 @@
 import { type ActorRecord, isRoot } from '../../discovery/records/record.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { LimitExceeded } from '../../node/errors/errors.ts'
+import { GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Right } from '../../rpc/access/rights.ts'
@@ -8,6 +8,7 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { Batch } from './batch.ts'
 import { type Deliver, Inbound } from './inbound.ts'
 import { type Interest, type Publication, readDeliveries, readInterests, type Receipt } from './messages.ts'
+import { MissingRoutes } from './missing-routes.ts'
 import { MAX_TOPICS_PER_PEER, Outbound } from './outbound.ts'
 import { Peer } from './peer.ts'
 import { Refusals } from './refusals.ts'
@@ -15,6 +16,8 @@ import { RootDirectory } from './root-directory.ts'
 import type { Router } from './router.ts'
 import { PublishedTopics } from './published-topics.ts'
 import { TopicGossip } from './topic-gossip.ts'
+import { mayPublish } from './topic-hashes.ts'
+import { WaitingSubscribers } from './waiting-subscribers.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 
 /** The period in which a child must confirm `TOPIC_PACE_BYTES`. @limit Internal */
@@ -35,6 +38,8 @@ export class RootRouter implements Router {
   readonly #refusals: Refusals
   readonly #directory: RootDirectory
   readonly #published: PublishedTopics
+  readonly #routes: MissingRoutes
+  readonly #waiting: WaitingSubscribers
   readonly #toRoots: Outbound
   readonly #toChildren: Outbound
   readonly #deliverInTree: (topic: string, item: Batch | number, publisher?: string) => void
@@ -56,7 +61,9 @@ export class RootRouter implements Router {
       () => this.#childInterests.review(),
     )
     grants.onShow.push(() => this.#directory.callAll())
-    const connect = (peerId: string): Peer => new Peer(runtime, scope, peerId)
+    this.#routes = new MissingRoutes(runtime, scope)
+    this.#waiting = new WaitingSubscribers(discovery)
+    const connect = (peerId: string): Peer => new Peer(runtime, scope, peerId, (id) => this.#routes.watch(id))
     const gossip = new TopicGossip(
       network.gossip!,
       self.id,
@@ -81,11 +88,15 @@ export class RootRouter implements Router {
       },
     )
     this.#directory = new RootDirectory(discovery, this.inbound, connect, (peerId, interests) => {
+      this.#waiting.heardFrom(peerId)
       if (grants.isRequired) this.#rootInterests.update(peerId, interests)
       else this.#toRoots.update(peerId, interests)
       if (interests.length > 0) network.introduce(peerId)
     })
-    this.#published = new PublishedTopics(runtime, scope, this.#directory)
+    this.#published = new PublishedTopics(runtime, scope, async (peerId) => {
+      this.#waiting.expect(peerId)
+      await this.#directory.askInterests(peerId)
+    })
     this.#toRoots = new Outbound({
       paceMs: TOPIC_ROOT_PACE_MS,
       stallMs: TOPIC_ROOT_STALL_MS,
@@ -100,7 +111,7 @@ export class RootRouter implements Router {
       paceMs: TOPIC_CHILD_PACE_MS,
       stallMs: TOPIC_CHILD_STALL_MS,
       hasLatePeers: false,
-      connect,
+      connect: (peerId) => new Peer(runtime, scope, peerId),
       onSubscribe: (topic) => this.inbound.acquire(topic),
       onUnsubscribe: (topic) => this.inbound.release(topic),
     })
@@ -115,6 +126,7 @@ export class RootRouter implements Router {
   async publish(publications: readonly Publication[], publisher: string): Promise<void> {
     for (const [topic, batch] of publications) {
       this.#published.add(topic)
+      this.#waiting.addPublication(publisher, topic)
       this.#toRoots.send(topic, batch, publisher)
       this.#deliverInTree(topic, batch, publisher)
     }
@@ -132,6 +144,13 @@ export class RootRouter implements Router {
       this.#published.announced().then(async () => await this.#toRoots.flush(publisher)),
       waitAtMost(TOPIC_CHILD_STALL_MS, this.#toChildren.flush(publisher)),
     ])
+    const [first, ...others] = await this.#subscribersWithoutRoute(publisher)
+    if (first === undefined) return
+    const more = others.length > 0 ? `, nor ${others.length} more` : ''
+    throw new GreenroomError(
+      'NOT_DELIVERED',
+      `topic messages have not reached a subscriber${more}: ${this.#routes.explain(first)}`,
+    )
   }
 
   /** Waits for the other roots when this one is about to end. They count as lost what does not reach them in time. */
@@ -143,6 +162,13 @@ export class RootRouter implements Router {
       this.#toRoots.sendEnds()
     }
     await this.#toRoots.flush()
+    // Each missing route is logged.
+    await this.#subscribersWithoutRoute()
+  }
+
+  explainMissingPublishers(topic: string): string[] {
+    const missing = this.#directory.publishersOf(topic).filter((peerId) => this.#routes.has(peerId))
+    return missing.map((peerId) => this.#routes.explain(peerId))
   }
 
   async onInterest(peer: string, role: unknown, received: unknown): Promise<readonly Interest[]> {
@@ -183,6 +209,15 @@ export class RootRouter implements Router {
     this.#refusals.receive(peer, right, message)
   }
 
+  /** The living roots that lack messages of one publisher, or of any, and cannot be connected to. */
+  async #subscribersWithoutRoute(publisher?: string): Promise<string[]> {
+    const lacking = (): string[] => [...new Set([...this.#toRoots.behind(publisher), ...this.#waiting.of(publisher)])]
+    const checked = lacking()
+    const areMissing = await Promise.all(checked.map(async (peerId) => await this.#routes.isMissing(peerId)))
+    // Meanwhile a root may have ended its subscription, or have said which topics it awaits.
+    return lacking().filter((peerId) => areMissing[checked.indexOf(peerId)] === true)
+  }
+
   #mayPublish(peer: string, topic: string): boolean {
     return !grantsOfActor(this.#runtime).isRequired || this.#allows(peer, `publish ${topic}`)
   }
@@ -201,11 +236,26 @@ export class RootRouter implements Router {
     areaLog('actor').warn(`${name} has died or is cut off: its last messages on ${topics} may be lost`)
   }
 
+  /** A publisher that has left without a route can never say how many messages it has sent. */
+  #reportUndelivered(publisher: ActorRecord): void {
+    if (!this.#routes.has(publisher.peerId)) return
+    for (const [topic] of this.inbound.interests())
+      if (mayPublish(publisher, topic)) this.#deliverInTree(topic, Infinity)
+  }
+
+  #noteAwaits(record: ActorRecord): void {
+    if (record.peerId === this.#runtime.self.id) return
+    this.#waiting.update(record)
+    this.#directory.greetWaiting(record, this.#published.topics)
+  }
+
   #followMembers({ discovery, network }: ActorRuntime, scope: CancelScope): void {
     const { registry } = discovery.state
     const forget = (peerId: string, mayReturn: boolean): void => {
       this.#directory.forget(peerId)
       this.#published.forget(peerId)
+      this.#routes.forget(peerId)
+      this.#waiting.forget(peerId)
       this.#refusals.forget(peerId)
       this.#rootInterests.forget(peerId)
       this.#childInterests.forget(peerId)
@@ -216,6 +266,8 @@ export class RootRouter implements Router {
     }
     const stopEvents = discovery.onEvent((event) => {
       if (event.type === 'down' && event.why !== 'left') this.#warnOfLoss(event.record)
+      if (event.type === 'down' && event.why === 'left') this.#reportUndelivered(event.record)
+      if ((event.type === 'up' || event.type === 'updated') && isRoot(event.record)) this.#noteAwaits(event.record)
       if (event.type === 'down') forget(event.record.peerId, event.why !== 'left')
       else if (event.type === 'up' && isRoot(event.record)) this.#directory.meet(event.record)
       else if (event.type === 'updated' && isRoot(event.record)) this.#directory.update(event.previous, event.record)
@@ -225,7 +277,10 @@ export class RootRouter implements Router {
     })
     scope.onCancel(stopEvents)
     scope.onCancel(stopDisconnects)
-    for (const root of registry.roots()) this.#directory.meet(root)
+    for (const root of registry.roots()) {
+      this.#noteAwaits(root)
+      this.#directory.meet(root)
+    }
   }
 }
 

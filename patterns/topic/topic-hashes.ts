@@ -1,10 +1,14 @@
-// How a root's record lists the topics that its tree publishes; see docs/internals/protocol.md.
+// How a root's record lists topics; see docs/internals/protocol.md.
 import { hashOf } from '../../discovery/core/registry/digest.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 
 const HASH_BYTES = 4
+/** Topics that a root lists as published. Beyond that, every subscriber of any topic calls it. @limit Internal */
+export const MAX_ADVERTISED_TOPICS = 32
 
-export function hashesOf(topics: ReadonlySet<string>): Uint8Array {
+/** Returns `true`, which stands for any topic, if there are too many. */
+export function hashesOf(topics: ReadonlySet<string>): Uint8Array | true {
+  if (topics.size > MAX_ADVERTISED_TOPICS) return true
   const hashes = Buffer.alloc(topics.size * HASH_BYTES)
   for (const [index, topic] of [...topics].entries()) hashes.writeInt32BE(hashOf(topic), index * HASH_BYTES)
   return hashes
@@ -12,7 +16,10 @@ export function hashesOf(topics: ReadonlySet<string>): Uint8Array {
 
 /** Whether a root may publish a topic. One that is unknown, or of a release without adverts, may publish any. */
 export function mayPublish(root: ActorRecord | undefined, topic: string): boolean {
-  const hashes = root?.adverts?.publishes ?? true
+  return listsTopic(root?.adverts?.publishes ?? true, topic)
+}
+
+export function listsTopic(hashes: Uint8Array | true, topic: string): boolean {
   if (hashes === true) return true
   if (hashes.length === 0) return false
   const wanted = hashOf(topic)

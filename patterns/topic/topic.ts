@@ -28,6 +28,8 @@ export interface Topic<T> {
    * reach count the remaining messages as lost.
    *
    * @throws GreenroomError `NOT_PUBLISHED` if messages did not reach this actor's root
+   * @throws GreenroomError `NOT_DELIVERED` if a subscriber's root is alive, but has had no route to this actor's root
+   *   for 6 seconds (16 in profile `wan`). The other subscribers have the messages.
    */
   flush(): Promise<void>
   /**
@@ -47,9 +49,11 @@ export interface Topic<T> {
    * - The mesh is partitioned. Lost messages are counted when the partition heals. For a subscription that was made
    *   during the partition, the count may include some messages from just before it.
    * - A root does not answer a new subscription in time. `subscribe()` logs a warning, and resolves anyway.
+   * - A publisher's root has no route to this one. Both log a warning with the cure. If it leaves before it has a route,
+   *   `missed` is `Infinity`.
    *
    * `missed` is `Infinity` if messages may have been lost and nobody could count them. Between members of a mesh, that
-   * happens only in a partition, and only if the publisher's tree exceeds one of two limits during it: it uses over
+   * otherwise happens only in a partition, and only if the publisher's tree exceeds one of two limits during it: it uses over
    * 30,000 other topics after you subscribed, or it loses the subscribers of over 90,000 topics.
    *
    * @throws InvalidArgument naming the invalid option

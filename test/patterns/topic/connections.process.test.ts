@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { discovery, topic } from '../../../index.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { type ActorRuntime, currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
-import { MAX_ADVERTISED_TOPICS } from '../../../patterns/topic/published-topics.ts'
+import { MAX_ADVERTISED_TOPICS } from '../../../patterns/topic/topic-hashes.ts'
 import {
   cutOff,
   fakeClock,
