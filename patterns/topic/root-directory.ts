@@ -52,7 +52,7 @@ export class RootDirectory {
   /** Roots whose interests were dropped. One that was only cut off does not know that it has to repeat them. */
   readonly #forgotten = new IdleKeys(() => {})
   #awaits: Adverts['awaits']
-  #awaitsTimer: NodeJS.Timeout | undefined
+  #isAwaitsDue = false
 
   constructor(
     discovery: Discovery,
@@ -206,8 +206,10 @@ export class RootDirectory {
 
   /** Lists the wanted topics of silent publishers in this root's record, which reaches them without a route. */
   #updateAwaits(): void {
-    this.#awaitsTimer ??= setTimeout(() => {
-      this.#awaitsTimer = undefined
+    if (this.#isAwaitsDue) return
+    this.#isAwaitsDue = true
+    setTimeout(() => {
+      this.#isAwaitsDue = false
       const silent = this.#roots.entries().filter(([, { isSilent }]) => isSilent)
       const topics = new Set(silent.flatMap(([peerId]) => this.interestsFor(peerId)).map(([topic]) => topic))
       const awaits = topics.size === 0 ? undefined : hashesOf(topics)
