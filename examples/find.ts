@@ -10,8 +10,8 @@ if (import.meta.main) {
   await run(
     () =>
       openNursery(async (nursery) => {
-        const { portal: arbiter, term } = await getArbiter()
-        console.log(`${arbiter.name} is the arbiter in term ${term}`)
+        const { portal: arbiter } = await getArbiter()
+        console.log(`${arbiter.name} is the arbiter`)
 
         await nursery.startActor('my_service', { modules: [service] })
         const found = await findActor('my_service')

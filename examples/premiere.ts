@@ -76,13 +76,13 @@ async function openHouses(mesh: string): Promise<Act> {
     const program = new Program(name, mesh, ...HOUSES)
     programs.push(program)
     pids.push(program.pid)
-    const { found, arbiter, term } = await program.report()
+    const { found, arbiter } = await program.report()
     const others = found.filter((other) => other !== name)
     screen.speak(
       name,
       arbiter === name
-        ? `Nobody else is here, so I am the arbiter, in term ${term}.`
-        : `I found ${others.join(' and ')}. The arbiter is ${arbiter}, in term ${term}.`,
+        ? 'Nobody else is here, so I am the arbiter.'
+        : `I found ${others.join(' and ')}. The arbiter is ${arbiter}.`,
     )
   }
   return { ms: performance.now() - begun, what: 'three programs started and found each other by a name' }
@@ -143,9 +143,9 @@ async function killTheArbiter(): Promise<Act> {
   )
   const mine = await arbiterAfter(term)
   const ms = performance.now() - killed
-  for (const { voter, name, term: now } of reigns)
-    screen.speak(voter, `${voter === name ? 'I am the arbiter' : `${name} is the arbiter`} now, in term ${now}.`)
-  screen.speak('narrator', `I heard the same: ${mine.name}, term ${mine.term}, ${seconds(ms)} after the kill.`)
+  for (const { voter, name } of reigns)
+    screen.speak(voter, `${voter === name ? 'I am the arbiter' : `${name} is the arbiter`} now.`)
+  screen.speak('narrator', `I heard the same: ${mine.name}, ${seconds(ms)} after the kill.`)
   if (reigns.some(({ name }) => name !== mine.name)) throw new Error('the survivors do not agree on an arbiter')
   return { ms, what: 'the arbiter was killed and the others elected a new one' }
 }

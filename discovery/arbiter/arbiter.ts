@@ -10,7 +10,10 @@ import { memberDiscovery, type Discovery } from '../shell/discovery.ts'
 /** The elected arbiter and the term it was elected in. */
 export interface Arbiter {
   readonly portal: Portal
-  /** Increases with every election. A resource can fence off old arbiters by rejecting lower terms. */
+  /**
+   * Increases with every election, as the term of a {@link FencingToken} does. Commands and snapshots count a mesh's
+   * elections from 1. This adds the time of the first one, in milliseconds since 1970.
+   */
   readonly term: number
   /**
    * Whether the arbiter sees fewer than half of the roots that it saw before, so another partition may have its own
@@ -47,10 +50,10 @@ export async function getArbiter(): Promise<Arbiter> {
   return await withNamedWait('waiting for an arbiter', async () => {
     for (;;) {
       scope.throwIfCancelled()
-      const { arbiter: token, provisional, registry } = discovery.state
+      const { arbiter: token, provisional, registry, election } = discovery.state
       const record = token === null ? undefined : registry.get(token.peerId)
       if (token !== null && record !== undefined)
-        return { portal: discovery.rpc.portal(targetOf(record)), term: token.term, provisional }
+        return { portal: discovery.rpc.portal(targetOf(record)), term: token.term + election.offset, provisional }
       await nextEvent(discovery)
     }
   })
@@ -71,7 +74,7 @@ export function watchArbiter(): AsyncGenerator<ArbiterChange, never> {
   const describe = (token: Token | null): ArbiterChange => {
     const { registry, election, provisional } = discovery.state
     const record = token === null ? undefined : registry.get(token.peerId)
-    return { term: token?.term ?? election.term, actor: record && infoOf(record), provisional }
+    return { term: (token?.term ?? election.term) + election.offset, actor: record && infoOf(record), provisional }
   }
   return changesOf(discovery.life, (push) => ({
     present: [describe(discovery.state.arbiter)],

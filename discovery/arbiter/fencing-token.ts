@@ -1,11 +1,14 @@
-import type { Fence, Token } from '../core/state/token.ts'
+import { type Fence, publicTerm } from '../core/state/token.ts'
 
 /**
  * Lets an external resource detect a stale holder. Later holders have higher tokens, so the resource stores the highest
  * token that it has seen and rejects lower ones (Kleppmann, "How to do distributed locking", 2016).
+ *
+ * Tokens also rise when all roots have restarted, because a new mesh starts its terms at the time of its first
+ * election. That fails if the clock is then behind the previous mesh's start, unless declared electors kept their files.
  */
 export interface FencingToken {
-  /** The term of the arbiter that granted it. */
+  /** The term of the arbiter that granted it. Store it as a 64-bit integer. */
   readonly term: number
   /** The sequence number of the grant in that term; 0 for the arbiter's own token. */
   readonly serial: number
@@ -29,9 +32,9 @@ export function compareFencingTokens(a: FencingToken, b: FencingToken): number {
 }
 
 /** The public view of a fence; `serial` is 0 for an arbiter's own token. */
-export function fencingToken(fence: Fence | Token): FencingToken {
-  const serial = 'serial' in fence ? fence.serial : 0
-  const { term, inc, peerId } = fence
+export function fencingToken(fence: Fence): FencingToken {
+  const { inc, peerId, serial } = fence
+  const term = publicTerm(fence)
   return { term, serial, order: `${fixed(term)}.${fixed(inc)}.${peerId}.${fixed(serial)}` }
 }
 

@@ -48,7 +48,7 @@ export async function waitForLeadership(): Promise<HeldLeadership> {
       const table = claimTableOf(discovery)
       const left = table === undefined ? Infinity : table.clearAt - discovery.now()
       if (table !== undefined && left <= 0 && until(discovery, table.token) > discovery.now())
-        return new HeldLeadership(discovery, table.token)
+        return new HeldLeadership(discovery, table)
       await nextChange(discovery, left)
     }
   } finally {
@@ -66,11 +66,11 @@ export class HeldLeadership implements Leadership {
   readonly #unlisten: () => void
   #timer: MeshTimer | undefined
 
-  constructor(discovery: Discovery, token: Token) {
+  constructor(discovery: Discovery, { token, offset }: ClaimTable) {
     this.#discovery = discovery
     this.#token = token
-    this.term = token.term
-    this.token = fencingToken(token)
+    this.token = fencingToken({ ...token, offset, serial: 0 })
+    this.term = this.token.term
     this.#unlisten = onArbiter(discovery, () => this.#checkLease())
     this.#checkLease()
   }

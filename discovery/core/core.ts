@@ -20,6 +20,7 @@ import * as probes from './swim/probes.ts'
 import { onProbe, onProbeRequest } from './swim/indirect-probes.ts'
 import { onRoll, onRollCall, restoreVotes } from './election/elector-roll.ts'
 import { ownRecord, type CoreState, type Turn } from './state/state.ts'
+import { raiseTermOffset } from './state/term-offset.ts'
 import { onSuspicionTimer, reviewSuspicions } from './swim/suspicion.ts'
 import * as sync from './swim/sync.ts'
 import { applyChanges, declareDead, onBanned } from './swim/verdict.ts'
@@ -42,6 +43,8 @@ export function step(state: CoreState, now: number, rng: () => number, input: In
   const turn: Turn = { state, now, rng, effects: [], review: false }
   if (input.type === 'start') {
     if (state.own !== undefined) throw new TypeError('the core has already been started')
+    if (input.wallClock !== undefined) state.election.wallClockAhead = input.wallClock - now
+    raiseTermOffset(state, (input.votes ?? input.answer)?.offset)
     start(turn, input)
   } else {
     ownRecord(state)
@@ -165,6 +168,7 @@ const timers: Readonly<Record<TimerName, (turn: Turn) => void>> = {
 function onMessage(turn: Turn, from: string, via: 'stream' | 'gossip', message: Message): void {
   if (from === ownRecord(turn.state).peerId) return
   noteHeard(turn, from)
+  raiseTermOffset(turn.state, message.offset)
   if (message.type === 'facts') {
     mergeLeaderClaim(turn, message.claim, via === 'stream' ? from : undefined)
     const isNew = turn.state.registry.stored(from) === undefined

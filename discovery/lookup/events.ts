@@ -4,6 +4,7 @@ import { type ActorInfo, changesOnlyAdverts, infoOf } from '../records/actor-inf
 import { changesOf } from './changes.ts'
 import type { Gone } from '../core/registry/change.ts'
 import type { CoreState } from '../core/state/state.ts'
+import { publicTerm } from '../core/state/token.ts'
 import { currentDiscovery, type Discovery, type Observation } from '../shell/discovery.ts'
 
 /** Discovery events kept per root. @limit Internal */
@@ -145,7 +146,7 @@ function eventOf(observed: Observation, { registry, election }: CoreState): Disc
       return { at, type: 'accused', by: refOf(observed.by) }
     case 'claimed': {
       const { name, fence } = observed
-      return { at, type: 'claimed', name, term: fence.term, serial: fence.serial }
+      return { at, type: 'claimed', name, term: publicTerm(fence), serial: fence.serial }
     }
     case 'claimLost': {
       const { name, why, holder } = observed

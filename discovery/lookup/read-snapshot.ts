@@ -4,6 +4,7 @@ import { committeeOf, isMember } from '../core/state/electorate.ts'
 import type { Digest } from '../core/registry/fact.ts'
 import { healthMultiplier } from '../core/swim/health.ts'
 import type { CoreState } from '../core/state/state.ts'
+import { publicTerm } from '../core/state/token.ts'
 import { compareAge, compareStrings, type Seniority } from '../core/registry/version.ts'
 import type { ActorRecord } from '../records/record.ts'
 import {
@@ -182,7 +183,7 @@ function dialOf({ dials }: CoreState, id: string, now: number, refOf: RefOf): Di
 function claimsOf({ claims }: CoreState, refOf: RefOf): ClaimSnapshot[] {
   return [...claims.own.values()].map(({ name, fence, holder }) => ({
     name,
-    held: fence === undefined ? null : { term: fence.term, serial: fence.serial },
+    held: fence === undefined ? null : { term: publicTerm(fence), serial: fence.serial },
     holder: typeof holder === 'string' ? refOf(holder) : null,
   }))
 }

@@ -171,6 +171,7 @@ class Shell implements Discovery {
       expectPeers: peers.length > 0,
       votes: this.#options.votes?.votes,
       resumed: identity.resumed,
+      wallClock: Date.now(),
       answer: answer && readInitialSync(answer, mesh, profile.batch),
     })
     this.#core.feed({ type: 'peers', peers })

@@ -5,6 +5,7 @@ import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { decodeLoosely } from '../../node/input/decode-text.ts'
 import { stateDirectory, userDirectory } from '../../node/system/platform.ts'
 import { MAX_ELECTORS, type PersistedVotes } from '../core/state/quorum.ts'
+import { MAX_TERM_OFFSET } from '../core/state/term-offset.ts'
 import {
   clearTemporaryFiles,
   isDiskFull,
@@ -113,8 +114,8 @@ export class VoteFile {
   }
 }
 
-function encode({ roll, settled, term, candidate }: PersistedVotes, name: string): string {
-  const body = JSON.stringify({ version: 1, elector: name, roll, settled, term, candidate })
+function encode({ roll, settled, term, offset, candidate }: PersistedVotes, name: string): string {
+  const body = JSON.stringify({ version: 1, elector: name, roll, settled, term, offset, candidate })
   return `${body}\n${checksum(body)}\n`
 }
 
@@ -122,6 +123,7 @@ const votesShape = v.object({
   roll: v.list(v.string, MAX_ELECTORS),
   settled: v.boolean,
   term: v.count,
+  offset: v.optional(v.integer(0, MAX_TERM_OFFSET)),
   candidate: v.nullable(v.object({ peerId: v.string, inc: v.count })),
 })
 

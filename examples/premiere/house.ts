@@ -18,7 +18,6 @@ import { cast } from './cast.ts'
 export interface HouseReport {
   readonly found: readonly string[]
   readonly arbiter: string
-  readonly term: number
 }
 
 export interface Reign {
@@ -44,9 +43,9 @@ export const house = expose(import.meta, { hire, arbiterAfter })
 
 /** Reports the programs found, then runs until the parent process disconnects or dies. */
 async function open(neighbours: readonly string[]): Promise<void> {
-  const { portal, term } = await failAfter(5_000, getArbiter)
+  const { portal } = await failAfter(5_000, getArbiter)
   const found = neighbours.filter((name) => findActors(name).length > 0)
-  process.send?.({ found, arbiter: portal.name, term } satisfies HouseReport)
+  process.send?.({ found, arbiter: portal.name } satisfies HouseReport)
   await openNursery(async (nursery) => {
     stage = nursery
     if (process.connected) await once(process, 'disconnect', { signal: currentSignal() })

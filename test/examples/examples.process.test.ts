@@ -91,7 +91,7 @@ describe('the examples', () => {
   test('lookups find the arbiter and an actor, but not an unknown name', async () => {
     const { stdout } = await play('find')
     expect(stdout).toEqual([
-      'director is the arbiter in term 1',
+      'director is the arbiter',
       expect.stringMatching(/^my_service runs in process \d+$/),
       'nobody is not there',
     ])

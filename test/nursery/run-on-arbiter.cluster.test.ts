@@ -29,7 +29,7 @@ describe('runOnArbiter', () => {
         openNursery(async (nursery) => {
           nursery.start(() => runOnArbiter(singleton, { name: 'the one' }))
           const portal = await failAfter(deadline(5_000), () => waitForActor('the one'))
-          expect(await portal.run(token)).toMatchObject({ term: 1, serial: 0 })
+          expect(await portal.run(token)).toMatchObject({ term: (await getArbiter()).term, serial: 0 })
           process.kill(await portal.run(processId), 'SIGKILL')
           await eventually('another one is there', async () => (await waitForActor('the one')).id !== portal.id)
           nursery.cancel()

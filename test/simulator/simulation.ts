@@ -140,7 +140,14 @@ export class Simulation implements World {
     const resumed = this.#actors.has(id)
     const actor = this.#begin(id, place ?? this.#places.get(id), undefined, { name, profile })
     const votes = this.quorum === undefined ? undefined : this.#disks.read(actor.name)
-    this.give(actor, { type: 'start', own: firstRecord(actor), expectPeers: hints.length > 0, votes, resumed })
+    this.give(actor, {
+      type: 'start',
+      own: firstRecord(actor),
+      expectPeers: hints.length > 0,
+      votes,
+      resumed,
+      wallClock: actor.inc,
+    })
     this.give(actor, { type: 'peers', peers: hints })
     this.#announce(actor)
     return actor

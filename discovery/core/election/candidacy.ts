@@ -15,6 +15,7 @@ import { beginLeadership } from './leadership.ts'
 import { firstStanding } from './partition-weight.ts'
 import { setTimer, clearTimer, emit, ownRecord, send, type Turn } from '../state/state.ts'
 import type { Message } from '../state/messages.ts'
+import { chooseTermOffset } from '../state/term-offset.ts'
 import { majority } from '../state/token.ts'
 
 /** Starts a candidacy with a PreVote round. */
@@ -107,6 +108,7 @@ function newCandidacy({ state, now }: Turn, committee: readonly string[]): Candi
   const candidacy: Candidacy = {
     phase: 'asking',
     term: state.election.term + 1,
+    offset: state.election.offset,
     committee,
     granted: new Set([ownSeat(state)]),
     refused: new Set(),
@@ -139,6 +141,8 @@ function becomeCandidate(turn: Turn, candidacy: Candidacy): void {
   }
   state.counters.elections++
   emit(turn, { type: 'stands', term })
+  chooseTermOffset(turn)
+  candidacy.offset = election.offset
   candidacy.phase = 'standing'
   granted.clear()
   refused.clear()

@@ -17,6 +17,7 @@ import {
 } from '../state/electorate.ts'
 import type { Ballot, Heartbeat, HeartbeatAck, Handover, Release } from '../state/election-messages.ts'
 import type { Elector } from '../state/election-state.ts'
+import type { Message } from '../state/messages.ts'
 import { stepDown } from './step-down.ts'
 import { profileOf, promiseLength } from '../state/peer-profiles.ts'
 import type { Quorum } from '../state/quorum.ts'
@@ -90,7 +91,7 @@ export function onBallotTimer(turn: Turn): void {
 }
 
 /** Counts a vote. */
-export function onBallot(turn: Turn, from: string, message: Ballot): void {
+export function onBallot(turn: Turn, from: string, message: Ballot & Pick<Message, 'offset'>): void {
   const { state } = turn
   const { election } = state
   if (!isSameElectorate(turn, from, message.electorate, electorateOfVotes(state).electorate)) return
@@ -108,6 +109,13 @@ export function onBallot(turn: Turn, from: string, message: Ballot): void {
     return
   }
   if ((message.type === 'prevoted') !== (candidacy.phase === 'asking')) return
+  if (candidacy.phase === 'standing' && message.granted && (message.offset ?? 0) > candidacy.offset) {
+    // An earlier arbiter may have used the voter's offset. The next candidacy has it.
+    candidacy.granted.add(seat)
+    withdraw(turn, candidacy)
+    retry(turn)
+    return
+  }
   if (message.granted) {
     candidacy.granted.add(seat)
     candidacy.longest = longerProfile(candidacy.longest, profileOf(state, from) ?? state.profile)
@@ -169,10 +177,12 @@ export function onHandover(turn: Turn, from: string, { token, electorate }: Hand
 }
 
 export function onHeartbeatTimer(turn: Turn): void {
-  const { leadership } = turn.state.election
+  const { leadership, candidacy, offset } = turn.state.election
   if (leadership === undefined) return
   reviewStanding(turn, true)
   sendHeartbeat(turn, leadership)
+  // A mesh that began later has joined this one. A new term puts this arbiter's tokens above that mesh's.
+  if (offset > leadership.offset && candidacy === undefined) startPreVote(turn, leadership.committee)
 }
 
 /** Steps down if the lease has expired. Runs before every input, so a process pause cannot be missed. */

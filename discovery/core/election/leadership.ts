@@ -25,12 +25,13 @@ export const CLOCK_MARGIN = 0.01
 export function beginLeadership(
   turn: Turn,
   token: Token,
-  { committee, granted, sentAt, longest }: Candidacy,
+  { committee, granted, sentAt, longest, offset }: Candidacy,
   former: Leadership['former'],
 ): Leadership {
   const { state } = turn
   const leadership: Leadership = {
     token,
+    offset,
     committee,
     pending: undefined,
     unsettledSince: undefined,

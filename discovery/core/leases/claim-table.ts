@@ -63,6 +63,7 @@ export function reviewClaimTable(turn: Turn): void {
     // The terms are consecutive, so the table is still complete.
     if (table.token.term + 1 === token.term) {
       table.token = token
+      table.offset = leadership.offset
       table.serial = 0
       setTimer(turn, 'claimTable', turn.now)
       return
@@ -131,6 +132,7 @@ function open(turn: Turn): void {
   const complete = inherited !== undefined && inherited.token.term + 1 === token.term
   const table: ClaimTable = {
     token,
+    offset: leadership.offset,
     began: { at: now, knowing: first ? 'no predecessor' : complete ? 'all holders' : 'nothing' },
     openAt: now,
     clearAt: now,
@@ -245,7 +247,7 @@ function grantNext({ now }: Turn, table: ClaimTable, name: string, toNotify: Set
   if (now < table.openAt) return
   entry.queue.shift()
   table.serial++
-  next.fence = { ...table.token, serial: table.serial }
+  next.fence = { ...table.token, serial: table.serial, offset: table.offset }
   entry.holder = next
   toNotify.add(next.party)
 }

@@ -216,8 +216,9 @@ function applyAnswer(turn: Turn, claim: OwnClaim, answer: Answer): void {
   switch (answer.outcome) {
     case 'held':
       if (claim.fence !== undefined) return
-      claim.fence = answer.fence
-      emit(turn, { type: 'claimed', id, name, fence: answer.fence })
+      // An older arbiter knows no offset.
+      claim.fence = { ...answer.fence, offset: answer.fence.offset ?? turn.state.election.offset }
+      emit(turn, { type: 'claimed', id, name, fence: claim.fence })
       return
     case 'waits':
       if (claim.holder === answer.holder) return

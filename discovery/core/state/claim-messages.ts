@@ -99,5 +99,6 @@ function encodeAnswer(answer: Answer): unknown {
 }
 
 function encodeFence(fence: Fence | undefined): unknown {
-  return fence === undefined ? null : [...encodeToken(fence), fence.serial]
+  if (fence === undefined) return null
+  return [...encodeToken(fence), fence.serial, ...(fence.offset === undefined ? [] : [fence.offset])]
 }

@@ -82,6 +82,8 @@ export interface Entry {
 /** The arbiter's table of claims. */
 export interface ClaimTable {
   token: Token
+  /** The term offset of new grants. */
+  offset: number
   /** When this arbiter took over, and whether it knew all holders then. */
   readonly began: { readonly at: number; readonly knowing: 'no predecessor' | 'all holders' | 'nothing' }
   /** The end of the grace period, after which free names are granted. */

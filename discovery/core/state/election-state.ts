@@ -7,6 +7,8 @@ import type { LeaderClaim, Token } from './token.ts'
 export interface Candidacy {
   phase: 'asking' | 'standing'
   readonly term: number
+  /** The term offset when the candidacy left its PreVote. */
+  offset: number
   /** Seats: peer ids of an elastic committee, names of declared electors. */
   readonly committee: readonly string[]
   readonly granted: Set<string>
@@ -28,6 +30,8 @@ interface Acknowledgement {
 /** The state that only the arbiter has (Raft's leader state). */
 export interface Leadership {
   readonly token: Token
+  /** The term offset of its fencing tokens. */
+  readonly offset: number
   /** The committee whose majority sustains the lease: the one that voted, or a later one that has acknowledged. */
   committee: readonly string[]
   /** A changed committee that has not acknowledged yet. */
@@ -102,6 +106,10 @@ class View {
 export class Election {
   /** The highest term seen. */
   term = 0
+  /** The highest term offset seen; see term-offset.ts. */
+  offset = 0
+  /** What the wall clock at the start was ahead of the core's clock, in milliseconds. */
+  wallClockAhead: number | undefined
   /** The highest term accepted from peers before `until`. */
   readonly ceiling = { term: 0, until: -Infinity, pressed: false }
   /** The latest vote (Raft's votedFor). */

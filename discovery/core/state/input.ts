@@ -36,6 +36,7 @@ export type Input =
    * - `expectPeers`: wait for a first sync before any election.
    * - `votes`: the votes that an earlier process of this elector stored.
    * - `resumed`: an earlier process may have had the same peer id.
+   * - `wallClock`: milliseconds since 1970, for the term offset of a new mesh.
    * - `answer`: the parent's registry, which lets a child join at once.
    */
   | {
@@ -44,7 +45,8 @@ export type Input =
       readonly expectPeers?: boolean
       readonly votes?: PersistedVotes | undefined
       readonly resumed?: boolean | undefined
-      readonly answer?: State | undefined
+      readonly wallClock?: number
+      readonly answer?: (State & Pick<Message, 'offset'>) | undefined
     }
   /** The result of a `sign` effect. */
   | { readonly type: 'own'; readonly own: VerifiedRecord }

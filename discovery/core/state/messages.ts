@@ -55,7 +55,12 @@ export interface State {
 }
 
 /** Every message between the cores of two actors. */
-export type Message =
+export type Message = MessageBody & {
+  /** The sender's term offset. Releases up to 0.6.0 send none. */
+  readonly offset?: number | undefined
+}
+
+type MessageBody =
   | Facts
   | Sync
   | Buckets
@@ -68,6 +73,12 @@ export type Message =
 
 /** Converts a message to its wire value. The inverse of `parseMessage`. */
 export function encodeMessage(message: Message): unknown {
+  const { offset } = message
+  const body = encodeBody(message)
+  return offset === undefined ? body : { ...(body as object), offset }
+}
+
+function encodeBody(message: MessageBody): unknown {
   switch (message.type) {
     case 'facts':
       return { type: message.type, facts: message.facts.map(encodeFact), claim: encodeLeaderClaim(message.claim) }

@@ -1,6 +1,7 @@
 import { evictOldest } from '../../../node/async/bounded.ts'
 import { sizeOf, subjectOf, type Fact } from '../registry/fact.ts'
 import { setTimerBy, clearTimer, ownRecord, send, type CoreState, type Turn } from './state.ts'
+import { withTermOffset } from './term-offset.ts'
 
 export type Audience = 'mesh' | 'children'
 
@@ -45,7 +46,7 @@ export function flush(turn: Turn): void {
   if (links.size > 0)
     for (const facts of pages(state, outbox.mesh.values(), outbox.claimToMesh && claim !== null)) {
       const message = { type: 'facts', facts, claim } as const
-      if (parent === undefined) turn.effects.push({ type: 'publish', message })
+      if (parent === undefined) turn.effects.push({ type: 'publish', message: withTermOffset(state, message) })
       else send(turn, parent, message)
     }
   for (const [key, fact] of outbox.mesh) outbox.children.set(key, fact)

@@ -7,6 +7,7 @@ import type { Digest, Fact } from '../registry/fact.ts'
 import { coreLimits } from '../registry/limits.ts'
 import type { Ack, Message, Probe } from './messages.ts'
 import { MAX_ELECTORS } from './quorum.ts'
+import { MAX_TERM_OFFSET } from './term-offset.ts'
 import type { LeaderClaim } from './token.ts'
 
 /** A message that was refused, with the field and the reason; `code` is `BAD_MESSAGE`. */
@@ -36,7 +37,10 @@ export function* readMessage(
   value: unknown,
   open: (signed: SignedRecord) => ActorRecord,
 ): Generator<undefined, Message> {
-  const read = readProbe(value) ?? v.read(message, value, (why) => new BadMessage(why))
+  const probe = readProbe(value)
+  if (probe !== undefined) return probe
+  const fail = (why: string): BadMessage => new BadMessage(why)
+  const read = { ...v.read(message, value, fail), ...v.read(withOffset, value, fail) }
   if (read.type !== 'facts' && read.type !== 'state') return read
   const facts: Fact[] = []
   for (const one of read.facts) {
@@ -79,7 +83,9 @@ const anyBytes = v.copiedBytes(0, Infinity)
 
 const tokenFields = { term: count, inc: count, peerId }
 const token = v.tuple(tokenFields)
-const fence = v.tuple({ ...tokenFields, serial: count })
+const offset = v.optional(v.integer(0, MAX_TERM_OFFSET))
+const withOffset = v.object({ offset })
+const fence = v.tuple({ ...tokenFields, serial: count, offset })
 const electorate = v.optional(v.nullAsUndefined(v.text(1, MAX_ID_CHARACTERS)))
 
 const standingFields = { rev: count, weight: count, provisional: boolean }

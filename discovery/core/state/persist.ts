@@ -3,7 +3,9 @@ import type { PersistedVotes } from './quorum.ts'
 import type { Turn } from './state.ts'
 
 /** Requests a vote file write and records the action that follows it. One at a time. */
-export function persist(turn: Turn, elector: Elector, votes: PersistedVotes, next: PendingWrite['next']): void {
+export function persist(turn: Turn, elector: Elector, given: PersistedVotes, next: PendingWrite['next']): void {
+  const { offset } = turn.state.election
+  const votes = offset === 0 ? given : { ...given, offset }
   const id = ++elector.writes
   elector.pendingWrite = { id, votes, next }
   turn.effects.push({ type: 'persist', id, votes })

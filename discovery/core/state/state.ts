@@ -12,6 +12,7 @@ import type { Members } from '../registry/members.ts'
 import type { Message } from './messages.ts'
 import type { Quorum } from './quorum.ts'
 import { Registry } from '../registry/registry.ts'
+import { withTermOffset } from './term-offset.ts'
 import type { Token } from './token.ts'
 import type { Version } from '../registry/version.ts'
 
@@ -208,7 +209,7 @@ export function ownRecord(state: CoreState): ActorRecord {
 
 /** Sends a message to a neighbour, or drops it if there is no link. */
 export function send({ state, effects }: Turn, to: string, message: Message): void {
-  if (state.links.has(to)) effects.push({ type: 'send', to, message })
+  if (state.links.has(to)) effects.push({ type: 'send', to, message: withTermOffset(state, message) })
 }
 
 /** Drops a link. Its connection stays open for calls, unless it is unresponsive. */

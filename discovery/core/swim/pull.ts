@@ -15,6 +15,7 @@ import {
   send,
   type Turn,
 } from '../state/state.ts'
+import { withTermOffset } from '../state/term-offset.ts'
 import { compareVersions } from '../registry/version.ts'
 
 /*
@@ -281,7 +282,8 @@ export function initialState(state: CoreState, now: number): State | undefined {
   if (rest !== undefined) return undefined
   const { digest } = registry
   const claim = election.claim ?? null
-  return { type: 'state', facts: page, claim, digest, more: false, until: SPAN, differs: none, answer: false }
+  const whole = { more: false, until: SPAN, differs: none, answer: false }
+  return withTermOffset(state, { type: 'state', facts: page, claim, digest, ...whole })
 }
 
 /** Replies that the digests match. */

@@ -21,7 +21,13 @@ import { useRuntimeDir } from '../../support/runtime-dir.ts'
 const runtimeDir = useRuntimeDir()
 expectNothingLeft()
 
-const votes: PersistedVotes = { roll: ['a', 'b', 'c'], settled: true, term: 7, candidate: { peerId: 'b', inc: 5 } }
+const votes: PersistedVotes = {
+  roll: ['a', 'b', 'c'],
+  settled: true,
+  term: 7,
+  offset: 2 ** 41,
+  candidate: { peerId: 'b', inc: 5 },
+}
 
 const openFor = async (name: string): Promise<VoteFile> =>
   await openVoteFile({ mesh: 'demo', name, stateDir: join(runtimeDir.path, 'state') })

@@ -28,11 +28,12 @@ describe('programs of one mesh name', () => {
 })
 
 describe('looking up', () => {
-  test('a lone root is the arbiter of term 1', async () => {
+  test('a lone root is the arbiter of a term from the clock', async () => {
+    const startedAt = Date.now()
     await using mesh = await joinMesh({ modules: [actors] })
     const { portal, term } = await getArbiter()
     expect(portal.id).toBe(mesh.actor.id)
-    expect(term).toBe(1)
+    expect(term).toBeGreaterThanOrEqual(startedAt)
     expect((await portal.run(whoAmI)).pid).toBe(process.pid)
   })
 })

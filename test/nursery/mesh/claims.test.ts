@@ -53,8 +53,16 @@ describe('a claim', () => {
       }
       const [first, second] = tokens
       expect(compareFencingTokens(first!, second!)).toBeLessThan(0)
-      expect(first).toMatchObject({ term: 1, serial: 1 })
+      expect(first).toMatchObject({ term: (await getArbiter()).term, serial: 1 })
     }, LONG_LEASE)
+  })
+
+  test('has a higher token in the next mesh, as has the arbiter', async () => {
+    const tokenOfNewMesh = () => run(async () => (await claim('crown')).token)
+    const [first, second] = [await tokenOfNewMesh(), await tokenOfNewMesh()]
+    expect(second.order > first.order).toBe(true)
+    expect(second.term).toBeGreaterThan(first.term)
+    expect((await run(getArbiter)).term).toBeGreaterThan(second.term)
   })
 
   test('is fenced out after its release', async () => {
@@ -203,7 +211,7 @@ describe('among several roots', () => {
     await advanceUntil(clock, 'the heir holds it', waiting, 2_000)
     const { token } = await waiting
     expect(token.order > first).toBe(true)
-    expect(token.term).toBeGreaterThan(1)
+    expect(token.term).toBeGreaterThan(Number.parseInt(first, 16))
   })
 
   test('a holder loses its claim without a majority of declared electors, and regains it with one', async () => {

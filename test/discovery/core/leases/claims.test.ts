@@ -48,8 +48,8 @@ describe('an arbiter', () => {
     const answers = answersTo(core.hear('a', claims('a', 1, [want(1, 'crown'), want(2, 'orb')])), 'a')
     const { token } = core.state.election.leadership ?? {}
     expect(answers).toEqual([
-      { id: 1, outcome: 'held', fence: { ...token, serial: 1 } },
-      { id: 2, outcome: 'held', fence: { ...token, serial: 2 } },
+      { id: 1, outcome: 'held', fence: { ...token, serial: 1, offset: 0 } },
+      { id: 2, outcome: 'held', fence: { ...token, serial: 2, offset: 0 } },
     ])
   })
 
@@ -255,7 +255,7 @@ describe('a claimant', () => {
       type: 'claimed',
       id: 1,
       name: 'crown',
-      fence,
+      fence: { ...fence, offset: 0 },
     })
     expect(holds(core.state, 1, asked + claimLease - 1)).toBe(true)
     expect(holds(core.state, 1, asked + claimLease)).toBe(false)

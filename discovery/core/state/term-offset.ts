@@ -1,0 +1,30 @@
+import type { Message } from './messages.ts'
+import type { CoreState, Turn } from './state.ts'
+
+/*
+ * Terms start at 1 again when all roots have restarted. So that fencing tokens do not, their terms add an offset: the
+ * wall clock in milliseconds at the mesh's first election. An election takes longer than a millisecond, so a later mesh
+ * starts above all terms of an earlier one. No later clock counts, and a mesh that an older release began has offset 0.
+ *
+ * The offset travels beside the term, because older releases accept only small jumps of terms. Every actor keeps the
+ * highest that it has seen. An arbiter keeps the one that it was elected with, which its voters know and none exceeds.
+ */
+
+/** The bounds of an offset: the years 2004 and 10889. A clock outside them counts as the nearer one. */
+const MIN_TERM_OFFSET = 2 ** 40
+export const MAX_TERM_OFFSET = 2 ** 48
+
+/** Takes the offset from the clock, if this root knows of no earlier election. */
+export function chooseTermOffset({ state: { election }, now }: Turn): void {
+  if (election.term > 0 || election.offset > 0 || election.wallClockAhead === undefined) return
+  election.offset = Math.min(Math.max(Math.floor(now + election.wallClockAhead), MIN_TERM_OFFSET), MAX_TERM_OFFSET)
+}
+
+export function raiseTermOffset({ election }: CoreState, offset = 0): void {
+  election.offset = Math.max(election.offset, offset)
+}
+
+/** Adds this actor's offset to a message. The failure detector's messages are frequent, and carry no term. */
+export function withTermOffset<M extends Message>({ election: { offset } }: CoreState, message: M): M {
+  return offset === 0 || 'seq' in message ? message : { ...message, offset }
+}
