@@ -44,7 +44,7 @@ export function step(state: CoreState, now: number, rng: () => number, input: In
   if (input.type === 'start') {
     if (state.own !== undefined) throw new TypeError('the core has already been started')
     if (input.wallClock !== undefined) state.election.wallClockAhead = input.wallClock - now
-    raiseTermOffset(state, (input.votes ?? input.answer)?.offset)
+    raiseTermOffset(state.election, (input.votes ?? input.answer)?.offset)
     start(turn, input)
   } else {
     ownRecord(state)
@@ -91,7 +91,7 @@ function dispatch(turn: Turn, input: Exclude<Input, { type: 'start' }>): void {
       links.addPeers(turn, input.peers)
       return
     case 'connected':
-      links.onConnected(turn, input.peerId)
+      links.onConnected(turn, input.peerId, input.isRemote === true)
       return
     case 'subscribed':
       if (state.links.has(input.peerId)) sync.startSync(turn, input.peerId)
@@ -168,7 +168,7 @@ const timers: Readonly<Record<TimerName, (turn: Turn) => void>> = {
 function onMessage(turn: Turn, from: string, via: 'stream' | 'gossip', message: Message): void {
   if (from === ownRecord(turn.state).peerId) return
   noteHeard(turn, from)
-  raiseTermOffset(turn.state, message.offset)
+  raiseTermOffset(turn.state.election, message.offset)
   if (message.type === 'facts') {
     mergeLeaderClaim(turn, message.claim, via === 'stream' ? from : undefined)
     const isNew = turn.state.registry.stored(from) === undefined

@@ -19,6 +19,7 @@ import { isSecretRefused, outcomeOf } from './dial-outcome.ts'
 import { type Directory, type Discovery, type DiscoveryOptions, makeCurrent, type Observation } from './discovery.ts'
 import { followLiveness, onAbsenceTimeout } from './follow-liveness.ts'
 import { Inbox, type Refusals } from './inbox.ts'
+import { isRemote } from './is-remote.ts'
 import { MeshGossip } from './mesh-gossip.ts'
 import { GossipNeighbours, Neighbours } from './neighbours.ts'
 import type { OwnMetadata } from './own-metadata.ts'
@@ -126,7 +127,7 @@ class Shell implements Discovery {
         onEarly: (peerId) => options.rpc.preopenLane(peerId),
         onStream: (peerId) => this.#gossipNeighbours?.expect(peerId),
         onConnected: (peerId) => {
-          this.#core.feed({ type: 'connected', peerId })
+          this.#core.feed({ type: 'connected', peerId, isRemote: isRemote(options.network, peerId) })
           this.#gossipNeighbours?.expect(peerId)
           if (this.now() < this.#republishUntil) this.#republish()
           this.report({ type: 'linkUp', peerId })

@@ -25,6 +25,7 @@ export interface Birth {
   readonly place: Place
   readonly core: CoreState
   readonly isOlder: boolean
+  readonly isRelayed: boolean
   readonly index: number
   readonly bornAt: number
   readonly above?: { readonly parent: string; readonly root: string } | undefined
@@ -41,6 +42,8 @@ export class SimulatedActor {
   readonly core: CoreState
   /** Whether it runs the core of a release. */
   readonly isOlder: boolean
+  /** Whether its address is a relayed one, so that it has no port. */
+  readonly isRelayed: boolean
   /** The number of this life in its simulation, from 0. */
   readonly index: number
   readonly bornAt: number
@@ -59,13 +62,14 @@ export class SimulatedActor {
   /** Changes of the record's content that a program asked for. */
   edits = 0
 
-  constructor({ id, name, inc, place, core, isOlder, index, bornAt, above }: Birth) {
+  constructor({ id, name, inc, place, core, isOlder, isRelayed, index, bornAt, above }: Birth) {
     this.id = id
     this.name = name
     this.inc = inc
     this.place = place
     this.core = core
     this.isOlder = isOlder
+    this.isRelayed = isRelayed
     this.index = index
     this.bornAt = bornAt
     this.parent = above?.parent
@@ -74,7 +78,7 @@ export class SimulatedActor {
 
   /** An address of this life: a later life of the same peer id listens elsewhere. */
   get address(): string {
-    return addressOf(this.id, this.index)
+    return `${addressOf(this.id, this.index)}${this.isRelayed ? '/p2p-circuit' : ''}`
   }
 
   /** The profile that its record names. */

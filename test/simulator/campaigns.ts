@@ -26,6 +26,8 @@ const CAMPAIGNS: readonly Campaign[] = [
   { name: 'rejecting firewalls and resets', seeds: 80, inCi: 2, options: { faults: FIREWALLS } },
   { name: 'mixed profiles, safety', seeds: 80, inCi: 2, options: { mode: 'safety', profile: 'wan', mixed: true } },
   { name: 'mixed profiles, liveness', seeds: 20, inCi: 0, options: { profile: 'wan', mixed: true } },
+  { name: 'roots without a port, safety', seeds: 40, inCi: 2, options: { mode: 'safety', relayed: true } },
+  { name: 'roots without a port, liveness', seeds: 40, inCi: 2, options: { relayed: true } },
   { name: 'forty roots that join through seeds', seeds: 6, inCi: 0, options: { nodes: 40 } },
 ]
 

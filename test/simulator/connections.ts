@@ -146,8 +146,9 @@ export class Connections {
     if (!actor.running || !target.running) return
     const link = this.#network.link(actor, target)
     if (link !== undefined) {
-      this.#events.give(target, { type: 'connected', peerId: actor.id })
-      this.#events.give(actor, { type: 'connected', peerId: target.id })
+      const isRemote = actor.place !== target.place
+      this.#events.give(target, { type: 'connected', peerId: actor.id, isRemote })
+      this.#events.give(actor, { type: 'connected', peerId: target.id, isRemote })
       this.#events.onLink(link)
     }
     this.#events.give(actor, { type: 'dialled', peerId: target.id, outcome: 'reached' })

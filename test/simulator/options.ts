@@ -36,6 +36,7 @@ npm run simulate -- --mode safety                 faults all the time; default l
 npm run simulate -- --electorate quorum           default elastic
 npm run simulate -- --profile lan                 loopback (default), lan or wan
 npm run simulate -- --profile wan --mixed         roots of all three profiles, for as long as the slowest needs
+npm run simulate -- --relayed                     half of the roots have no port
 npm run simulate -- --disturbed 60000             milliseconds of faults
 npm run simulate -- --warm                        children are told from the start what their parents know
 npm run simulate -- --seed 42 --keep 0,3,7        only these happenings of the plan
@@ -66,6 +67,7 @@ export function readOptions(args: readonly string[]): Options | undefined {
       profile: { type: 'string', default: 'loopback' },
       disturbed: { type: 'string' },
       warm: { type: 'boolean', default: false },
+      relayed: { type: 'boolean', default: false },
       mixed: { type: 'boolean', default: false },
       keep: { type: 'string' },
       trace: { type: 'string', default: '0' },
@@ -93,6 +95,7 @@ export function readOptions(args: readonly string[]): Options | undefined {
     disturbed: values.disturbed === undefined ? undefined : whole('--disturbed', values.disturbed, 0, 86_400_000),
     warm: values.warm,
     mixed: values.mixed,
+    relayed: values.relayed,
     keep: values.keep?.split(',').map((text) => whole('--keep', text, 0, 1_000_000)),
     trace: whole('--trace', values.trace, 0, 1_000_000),
     json: values.json,

@@ -25,6 +25,8 @@ export interface PlanOptions {
   readonly warm?: boolean | undefined
   /** Whether the roots have different profiles. `profile` then sets the network and the length of faults. */
   readonly mixed?: boolean | undefined
+  /** Whether about half of the roots have no port. */
+  readonly relayed?: boolean | undefined
 }
 
 /** One thing that happens; `seed` is all that its choices depend on. */

@@ -28,6 +28,7 @@ function commandOf({ seed, mode, electorate, profile, given }: Plan): string {
   if (given.faults !== undefined) options.push(`--fault ${given.faults.join(',')}`)
   if (given.disturbed !== undefined) options.push(`--disturbed ${given.disturbed}`)
   if (given.warm === true) options.push('--warm')
+  if (given.relayed === true) options.push('--relayed')
   if (given.mixed === true) options.push('--mixed')
   return `npm run simulate -- ${options.join(' ')}`
 }

@@ -59,6 +59,7 @@ export function runPlan(plan: Plan, { onProgress, ...options }: RunOptions = {})
     skewed,
     warm: given.warm,
     mixed: given.mixed,
+    isRelayed: (name) => given.relayed === true && name.codePointAt(name.length - 1)! % 2 === 0,
     // A large mesh joins through seeds, as a cluster does. In a shared rendezvous, each root would dial all others.
     ...((given.nodes ?? 0) > SMALL_MESH ? { seeds: seedsEach, wire: false } : {}),
     ...options,
@@ -120,7 +121,9 @@ export function runPlan(plan: Plan, { onProgress, ...options }: RunOptions = {})
     wait(peace.calm)
     inPeace()
     const further = simulation.elections - elections
-    if (further > 0) note('in peace nobody is elected again', `${further} further terms within 10 leases`)
+    // An arbiter without a port hands over once, after its grace period.
+    const allowed = given.relayed === true ? 1 : 0
+    if (further > allowed) note('in peace nobody is elected again', `${further} further terms within 10 leases`)
   }
 
   function inPeace(): void {

@@ -20,6 +20,8 @@ export interface SimulationOptions {
   readonly profile?: ProfileName | Profile
   /** Whether each tree has a profile of its own, chosen by its root's name. `profile` then only sets the network. */
   readonly mixed?: boolean | undefined
+  /** Chooses, by name, the actors that have no port and are reached through a relay. Default: none. */
+  readonly isRelayed?: ((name: string) => boolean) | undefined
   /** What lies between the machines; like the profile when left out. */
   readonly network?: NetworkClass
   /** The electors of a declared electorate, by name, or how many there are; elastic when left out. */

@@ -376,6 +376,7 @@ export class Simulation implements World {
       place,
       core: this.#coreOf(isOlder).createCore({ profile, quorum: this.quorum }),
       isOlder,
+      isRelayed: this.#options.isRelayed?.(name) === true,
       index: this.lives++,
       bornAt: this.now,
       above: parent === undefined ? undefined : { parent: parent.id, root: parent.root },

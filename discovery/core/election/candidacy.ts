@@ -13,6 +13,7 @@ import { persistVote } from '../state/persist.ts'
 import { flush, enqueueLeaderClaim } from '../state/outbox.ts'
 import { beginLeadership } from './leadership.ts'
 import { firstStanding } from './partition-weight.ts'
+import { rankOf } from './prefer-reachable.ts'
 import { setTimer, clearTimer, emit, ownRecord, send, type Turn } from '../state/state.ts'
 import type { Message } from '../state/messages.ts'
 import { chooseTermOffset } from '../state/term-offset.ts'
@@ -87,7 +88,7 @@ export function withdraw(turn: Turn, { phase, term, granted }: Candidacy): void 
 /** Schedules a retry after the members that have not tried yet. */
 export function retry(turn: Turn): void {
   const { state, now, rng } = turn
-  const rank = Math.max(0, committeeOf(state).indexOf(ownSeat(state)))
+  const rank = rankOf(state, committeeOf(state))
   clearTimer(turn, 'election')
   setTimer(turn, 'election', now + state.profile.rankDelay * (2 + rank + rng() * 4))
 }
@@ -141,7 +142,7 @@ function becomeCandidate(turn: Turn, candidacy: Candidacy): void {
   }
   state.counters.elections++
   emit(turn, { type: 'stands', term })
-  chooseTermOffset(turn)
+  chooseTermOffset(election, turn.now)
   candidacy.offset = election.offset
   candidacy.phase = 'standing'
   granted.clear()

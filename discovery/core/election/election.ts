@@ -9,16 +9,16 @@ import {
   holderOf,
   isMember,
   isSameElectorate,
-  ownSeat,
   promised,
   promiseTo,
   seatOf,
   takesPart,
 } from '../state/electorate.ts'
 import type { Ballot, Heartbeat, HeartbeatAck, Handover, Release } from '../state/election-messages.ts'
-import type { Elector } from '../state/election-state.ts'
+import type { Elector, Successor } from '../state/election-state.ts'
 import type { Message } from '../state/messages.ts'
-import { stepDown } from './step-down.ts'
+import { rankOf, reachableSuccessor } from './prefer-reachable.ts'
+import { handOver, stepDown } from './step-down.ts'
 import { profileOf, promiseLength } from '../state/peer-profiles.ts'
 import type { Quorum } from '../state/quorum.ts'
 import { sendHeartbeat, onAcknowledged, reviewCommittee } from './leadership.ts'
@@ -179,10 +179,22 @@ export function onHandover(turn: Turn, from: string, { token, electorate }: Hand
 export function onHeartbeatTimer(turn: Turn): void {
   const { leadership, candidacy, offset } = turn.state.election
   if (leadership === undefined) return
+  const peerId = reachableSuccessor(turn, leadership)
+  if (peerId !== undefined) {
+    giveWay(turn, { peerId, token: leadership.token })
+    return
+  }
   reviewStanding(turn, true)
   sendHeartbeat(turn, leadership)
   // A mesh that began later has joined this one. A new term puts this arbiter's tokens above that mesh's.
   if (offset > leadership.offset && candidacy === undefined) startPreVote(turn, leadership.committee)
+}
+
+function giveWay(turn: Turn, successor: Successor): void {
+  const { election } = turn.state
+  election.gaveWay = { count: election.gaveWay.count + 1, at: turn.now }
+  stepDown(turn)
+  handOver(turn, successor)
 }
 
 /** Steps down if the lease has expired. Runs before every input, so a process pause cannot be missed. */
@@ -228,7 +240,7 @@ function schedule(turn: Turn): void {
   if (election.candidacy !== undefined) return
   const own = ownRecord(state).peerId
   const committee = committeeOf(state)
-  const rank = committee.indexOf(ownSeat(state))
+  const rank = rankOf(state, committee)
   const bound = boundUntil(turn, own)
   const due = state.timers.get('election')
   if (now >= bound && committee.length === 1 && !mayHaveArbiter(state)) {

@@ -1,8 +1,9 @@
 import { sendTo } from './candidacy.ts'
+import { sendClaimHandover } from '../leases/claim-table.ts'
 import { committeeOf, electorateOfClaims, holderOf, ownSeat } from '../state/electorate.ts'
-import type { Election, Leadership } from '../state/election-state.ts'
+import type { Leadership, Successor } from '../state/election-state.ts'
 import { flush, enqueueLeaderClaim } from '../state/outbox.ts'
-import { clearTimer, ownRecord, type Turn } from '../state/state.ts'
+import { clearTimer, ownRecord, send, type Turn } from '../state/state.ts'
 
 /** Resigns, voluntarily or after losing the majority. */
 export function stepDown(turn: Turn): void {
@@ -16,6 +17,12 @@ export function stepDown(turn: Turn): void {
   release(turn, [...new Set([...leadership.committee, ...committeeOf(state)])], leadership.token.term)
   enqueueLeaderClaim(turn, 'mesh')
   flush(turn)
+}
+
+/** After stepping down: sends the grants to a successor, and asks it to stand at once. */
+export function handOver(turn: Turn, successor: Successor): void {
+  sendClaimHandover(turn, successor)
+  send(turn, successor.peerId, { type: 'handover', token: successor.token, ...electorateOfClaims(turn.state) })
 }
 
 /** Releases seats from their promises for a term. */
@@ -34,7 +41,7 @@ export function endLeadership(turn: Turn): void {
 }
 
 /** The member that acknowledged the latest heartbeat is the most likely to be alive and up to date. */
-function successorOf({ state }: Turn, { committee, acked, token }: Leadership): Election['successor'] {
+function successorOf({ state }: Turn, { committee, acked, token }: Leadership): Successor | undefined {
   let best: { peerId: string; at: number } | undefined
   for (const seat of committee) {
     const peerId = holderOf(state, seat)

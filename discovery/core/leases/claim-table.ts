@@ -1,7 +1,8 @@
 import { LONGEST_PROFILE, type Profile, type ProfileName } from '../../records/profile.ts'
 import { longestProfileWithOlder, profileNamed, profileOf } from '../state/peer-profiles.ts'
 import { incarnationKey, type Claimant, type Entry, type ClaimTable, type Party } from '../state/claim-state.ts'
-import { compareFences, compareTokens, type Fence, type Token } from '../state/token.ts'
+import type { Successor } from '../state/election-state.ts'
+import { compareFences, compareTokens, type Fence } from '../state/token.ts'
 import type { Answer, ClaimHandover, Claims, ClaimHolder, ClaimAnswers, ClaimRequest } from '../state/claim-messages.ts'
 import { setTimer, setTimerBy, clearTimer, send, type Turn } from '../state/state.ts'
 
@@ -22,10 +23,7 @@ export interface Reply {
 }
 
 /** Sends the grants to the successor, unless there are too many or the grace period is still running. */
-export function sendClaimHandover(
-  turn: Turn,
-  { peerId, token }: { readonly peerId: string; readonly token: Token },
-): void {
+export function sendClaimHandover(turn: Turn, { peerId, token }: Successor): void {
   const { claims, limits } = turn.state
   const { table } = claims
   if (table === undefined || compareTokens(table.token, token) !== 0 || turn.now < table.openAt) return

@@ -51,6 +51,12 @@ export interface Leadership {
   readonly former: { readonly peerId: string; readonly until: number } | undefined
 }
 
+/** The root that an arbiter hands over to, and the token that it has resigned. */
+export interface Successor {
+  readonly peerId: string
+  readonly token: Token
+}
+
 /** Another elector's roll entry, received in this incarnation. */
 interface Heard extends RollEntry {
   readonly peerId: string
@@ -127,7 +133,9 @@ export class Election {
   /** A higher claim from the smaller side of a healed partition. It is not followed before `until`. */
   rival: { readonly claim: LeaderClaim; readonly until: number } | undefined
   /** The root that a leaving arbiter hands over to. */
-  successor: { readonly peerId: string; readonly token: Token } | undefined
+  successor: Successor | undefined
+  /** How often this root has handed over to one that is easier to reach, and when it last did. */
+  gaveWay = { count: 0, at: -Infinity }
   readonly view = new View()
   /** Roots already reported for having another electorate. */
   readonly foreignPeers = new Set<string>()

@@ -54,8 +54,8 @@ export type Input =
   | { readonly type: 'changed' }
   /** Addresses from the rendezvous, an invitation or the parent. */
   | { readonly type: 'peers'; readonly peers: readonly PeerHint[] }
-  /** A discovery stream to a neighbour opened, in either direction. */
-  | { readonly type: 'connected'; readonly peerId: string }
+  /** A discovery stream to a neighbour opened, in either direction. `isRemote`: directly to another machine. */
+  | { readonly type: 'connected'; readonly peerId: string; readonly isRemote?: boolean }
   /** A neighbour subscribed to gossip. It missed everything published earlier. */
   | { readonly type: 'subscribed'; readonly peerId: string }
   /** The last connection to a neighbour closed. */

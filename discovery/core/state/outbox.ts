@@ -46,7 +46,7 @@ export function flush(turn: Turn): void {
   if (links.size > 0)
     for (const facts of pages(state, outbox.mesh.values(), outbox.claimToMesh && claim !== null)) {
       const message = { type: 'facts', facts, claim } as const
-      if (parent === undefined) turn.effects.push({ type: 'publish', message: withTermOffset(state, message) })
+      if (parent === undefined) turn.effects.push({ type: 'publish', message: withTermOffset(state.election, message) })
       else send(turn, parent, message)
     }
   for (const [key, fact] of outbox.mesh) outbox.children.set(key, fact)

@@ -30,6 +30,8 @@ export interface CoreOptions {
 export class NeighbourLink {
   /** The seed addresses at which it was found, for redialling until its record is known. */
   readonly seed: readonly string[] | undefined
+  /** Whether it leads to another machine, without a relay. */
+  readonly isRemote: boolean
   /** The mismatch at the last digest comparison. */
   differs: DigestMismatch | undefined
   /** Nothing is pulled from it before that time. */
@@ -45,8 +47,9 @@ export class NeighbourLink {
   /** Set when the neighbour sees more actors than this isolated root; `settled` once sampling is done. */
   ahead: 'unsettled' | 'settled' | undefined
 
-  constructor(seed: readonly string[] | undefined) {
+  constructor(seed: readonly string[] | undefined, isRemote: boolean) {
     this.seed = seed
+    this.isRemote = isRemote
   }
 }
 
@@ -209,7 +212,7 @@ export function ownRecord(state: CoreState): ActorRecord {
 
 /** Sends a message to a neighbour, or drops it if there is no link. */
 export function send({ state, effects }: Turn, to: string, message: Message): void {
-  if (state.links.has(to)) effects.push({ type: 'send', to, message: withTermOffset(state, message) })
+  if (state.links.has(to)) effects.push({ type: 'send', to, message: withTermOffset(state.election, message) })
 }
 
 /** Drops a link. Its connection stays open for calls, unless it is unresponsive. */

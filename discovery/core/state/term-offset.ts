@@ -1,5 +1,5 @@
+import type { Election } from './election-state.ts'
 import type { Message } from './messages.ts'
-import type { CoreState, Turn } from './state.ts'
 
 /*
  * Terms start at 1 again when all roots have restarted. So that fencing tokens do not, their terms add an offset: the
@@ -15,16 +15,16 @@ const MIN_TERM_OFFSET = 2 ** 40
 export const MAX_TERM_OFFSET = 2 ** 48
 
 /** Takes the offset from the clock, if this root knows of no earlier election. */
-export function chooseTermOffset({ state: { election }, now }: Turn): void {
+export function chooseTermOffset(election: Election, now: number): void {
   if (election.term > 0 || election.offset > 0 || election.wallClockAhead === undefined) return
   election.offset = Math.min(Math.max(Math.floor(now + election.wallClockAhead), MIN_TERM_OFFSET), MAX_TERM_OFFSET)
 }
 
-export function raiseTermOffset({ election }: CoreState, offset = 0): void {
+export function raiseTermOffset(election: Election, offset = 0): void {
   election.offset = Math.max(election.offset, offset)
 }
 
 /** Adds this actor's offset to a message. The failure detector's messages are frequent, and carry no term. */
-export function withTermOffset<M extends Message>({ election: { offset } }: CoreState, message: M): M {
+export function withTermOffset<M extends Message>({ offset }: Election, message: M): M {
   return offset === 0 || 'seq' in message ? message : { ...message, offset }
 }

@@ -46,13 +46,13 @@ export function addPeers(turn: Turn, peers: readonly PeerHint[]): void {
 }
 
 /** A neighbour's stream is up. */
-export function onConnected(turn: Turn, peerId: string): void {
+export function onConnected(turn: Turn, peerId: string, isRemote: boolean): void {
   const { state } = turn
   const own = ownRecord(state)
   if (peerId === own.peerId || (state.links.size >= state.limits.links && !state.links.has(peerId))) return
   const dial = state.dials.get(peerId)
   const seed = dial !== undefined && dial.inc === undefined ? dial.addrs : state.links.get(peerId)?.seed
-  state.links.set(peerId, new NeighbourLink(seed))
+  state.links.set(peerId, new NeighbourLink(seed, isRemote))
   state.dials.delete(peerId)
   turn.review = true
   if (peerId === own.parent) state.parentLinks++

@@ -1,7 +1,6 @@
 import type { ActorStatus } from '../../records/record.ts'
-import { electorateOfClaims } from '../state/electorate.ts'
+import { handOver } from '../election/step-down.ts'
 import type { Fact, VerifiedRecord } from '../registry/fact.ts'
-import { sendClaimHandover } from '../leases/claim-table.ts'
 import { flush, enqueue } from '../state/outbox.ts'
 import type { Change } from '../registry/change.ts'
 import { emit, ownRecord, send, type Turn } from '../state/state.ts'
@@ -53,10 +52,7 @@ export function announceLeave(turn: Turn, own: VerifiedRecord): void {
     send(turn, peerId, { type: 'facts', facts, claim: state.election.claim ?? null })
   }
   const { successor } = state.election
-  if (successor !== undefined) {
-    sendClaimHandover(turn, successor)
-    send(turn, successor.peerId, { type: 'handover', token: successor.token, ...electorateOfClaims(state) })
-  }
+  if (successor !== undefined) handOver(turn, successor)
   flush(turn)
   emit(turn, { type: 'left' })
 }

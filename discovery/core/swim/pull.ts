@@ -283,7 +283,7 @@ export function initialState(state: CoreState, now: number): State | undefined {
   const { digest } = registry
   const claim = election.claim ?? null
   const whole = { more: false, until: SPAN, differs: none, answer: false }
-  return withTermOffset(state, { type: 'state', facts: page, claim, digest, ...whole })
+  return withTermOffset(election, { type: 'state', facts: page, claim, digest, ...whole })
 }
 
 /** Replies that the digests match. */

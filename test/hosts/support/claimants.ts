@@ -39,16 +39,18 @@ export async function startClaimant(
   host: Host,
   name: string,
   { profile, release }: Side,
-  { quorum = ['first'], port = PORT } = {},
+  { quorum = ['first'], port = PORT, hasPort = true, isElastic = false } = {},
 ): Promise<Program> {
   const listen = `/ip4/${host.address}/tcp/${port}`
   const options = {
     mesh: 'hosts',
     name,
     profile,
-    listen: [listen],
-    join: machines.hosts.map(({ address }) => `/ip4/${address}/tcp/${PORT}`).filter((other) => other !== listen),
-    arbiter: { quorum },
+    listen: [hasPort ? listen : '127.0.0.1:0'],
+    join: machines.hosts
+      .map(({ address }) => `/ip4/${address}/tcp/${PORT}`)
+      .filter((other) => !hasPort || other !== listen),
+    ...(isElastic ? {} : { arbiter: { quorum } }),
   }
   const program = await machines.start(host, 'test/hosts/fixtures/claiming-program.ts', {
     args: [JSON.stringify(options)],
