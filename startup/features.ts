@@ -48,6 +48,7 @@ export const FEATURES: readonly Feature[] = [
   meters,
   network.namedMesh,
   network.seedLookup,
+  network.routes,
   network.relay,
   network.handoff,
   network.sharedPort,

@@ -70,6 +70,7 @@ export const METRICS: readonly Metric[] = [
     [stats.streams.queued ?? sum(streams, ({ queued }) => queued)],
   ]),
   gauge('greenroom.connections', '{connection}', 'Open connections', total('connections')),
+  gauge('greenroom.relay.circuits', '{connection}', 'Connections that it relays for others', total('circuits')),
   counter('greenroom.discovery.messages', '{message}', 'Discovery messages', ({ discovery: { counters } }) =>
     trafficOf(counters, ''),
   ),
@@ -401,7 +402,7 @@ function totalsOf({ totals, connections, streams, patterns = [] }: ActorReading)
 }
 
 function total(field: Exclude<keyof ActorTotals, 'patterns'>): Metric['read'] {
-  return (reading) => [[totalsOf(reading)[field]]]
+  return (reading) => [[totalsOf(reading)[field] ?? 0]]
 }
 
 /** Reads figures of each pool, service or topic. `label` tells several figures of one metric apart. */

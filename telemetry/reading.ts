@@ -59,6 +59,8 @@ export interface ActorReading extends ActorRef, ProcessReading {
 /** Sums over all of an actor's connections, streams, pools, services and topics. */
 export interface ActorTotals {
   readonly connections: number
+  /** Connections of other actors that this one relays. Releases before 0.7.0 omit the field. */
+  readonly circuits?: number
   /** How much the open streams may still send. */
   readonly creditItems: number
   readonly creditBytes: number

@@ -148,10 +148,11 @@ export function actorDetail(
       credit,
       queued,
     })),
-    connections: vitals.connections.map(({ peer, address, relayed }) => ({
+    connections: vitals.connections.map(({ peer, address, relayed, relay }) => ({
       peer: refOf(peer),
       address: visible(address.replace(/\/p2p\/\w+$/, '')),
       relayed,
+      ...(relay && { relay: refOf(relay) }),
     })),
     leftOut: vitals.leftOut,
   }

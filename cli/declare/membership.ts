@@ -130,8 +130,8 @@ function withRootOptions(command: ReturnType<Declaration['ofMesh']>) {
     .addOption(
       new Option(
         '--relay <how>',
-        'offer: relays for members that cannot be dialled; use: is reached through the members it joins by; auto: uses a relay only if it cannot be dialled',
-      ).choices(['offer', 'use', 'auto']),
+        'off: neither relays nor is relayed. Only for members before 0.7.0: offer relays for them, use is reached through a relay, auto only if it cannot be dialled',
+      ).choices(['off', 'offer', 'use', 'auto']),
     )
     .option('--port-mapping', 'asks the router to forward a port to this root (UPnP)')
     .option('--mdns', 'discovers roots with the same mesh secret on the local network (mDNS)')

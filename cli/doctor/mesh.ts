@@ -1,5 +1,5 @@
 import type { ActorVitals, DiscoverySnapshot, MemberSnapshot } from '../../index.ts'
-import { REACH_ADVICE } from '../../discovery/lookup/warn-unreachable.ts'
+import { ROUTE_ADVICE } from '../../node/network/routes/no-route.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import { showMs, visible, showRef } from '../kit/output/text.ts'
 import { FEATURE_VIEWS } from '../feature-views/features.ts'
@@ -44,7 +44,7 @@ export function judgeMesh(facts: MeshFacts): Finding[] {
   return [
     judgeArbiter(facts),
     judgeIsolation(facts),
-    ...facts.roots.flatMap((root) => judgeRoot(root, facts)),
+    ...facts.roots.flatMap(judgeRoot),
     judgeVersions(facts),
     ...judgeSuspicions(facts),
     judgeCounters(facts),
@@ -81,14 +81,14 @@ function judgeIsolation({ roots, host, joined, programs }: MeshFacts): Finding |
   )
 }
 
-function judgeRoot(root: RootFacts, facts: MeshFacts): (Finding | undefined)[] {
+function judgeRoot(root: RootFacts): (Finding | undefined)[] {
   const who = showRef(root.member)
   if (root.vitals === undefined && isUndialable(root))
     return [
       note(
         'reachability',
-        `${who} was not examined: it runs on another machine, and has no address that other machines can dial`,
-        `it can call others and place actors. If others must call it or its children, ${REACH_ADVICE}`,
+        `${who} was not examined: it has no port for other machines, and no relay has led to it: ${root.silent ?? 'it said nothing'}`,
+        `it can call others and place actors. If others must call it, run it on 0.7.0 or later without relay: 'off', and ${ROUTE_ADVICE}`,
       ),
     ]
   if (root.vitals === undefined)
@@ -107,7 +107,7 @@ function judgeRoot(root: RootFacts, facts: MeshFacts): (Finding | undefined)[] {
     judgeLoop(root.vitals, who),
     judgeProbes(root.vitals, who),
     judgeConnections(root.vitals, who),
-    judgeAddresses(root, facts),
+    ...judgeRoutes(root.vitals, who),
     judgeDials(root),
     ...judgeFeatures(root.member, root.vitals),
   ]
@@ -166,23 +166,27 @@ function judgeConnections({ connections, leftOut }: ActorVitals, who: string): F
   )
 }
 
-/** Other hosts cannot dial a root that listens only on loopback. */
-function judgeAddresses({ member, vitals }: RootFacts, { roots }: MeshFacts): Finding | undefined {
-  const hosts = new Set(roots.flatMap((root) => (root.vitals === undefined ? [] : [root.vitals.host])))
-  if (hosts.size < 2 || vitals === undefined || member.addresses.some(isOutward)) return undefined
-  return warning(
-    'addresses',
-    `${showRef(member)} listens on ${visible(vitals.host)} alone, and the mesh has ${hosts.size} machines`,
-    `other machines reach it only while it has connected to them. If they must call it or its children, ${REACH_ADVICE}`,
+/** The actors that a root reaches only through a relay, by relay. */
+function judgeRoutes({ connections }: ActorVitals, who: string): Finding[] {
+  const direct = new Set(connections.filter(({ relayed }) => !relayed).map(({ peer }) => peer.id))
+  // A peer without a name is a command, such as this one.
+  const relayed = connections.filter(({ peer }) => peer.name !== '' && !direct.has(peer.id))
+  const byRelay = Map.groupBy(relayed, ({ relay }) => (relay === undefined ? 'a relay' : showRef(relay)))
+  return [...byRelay].map(([relay, carried]) =>
+    note(
+      'routes',
+      `${who} reaches ${[...new Set(carried.map(({ peer }) => showRef(peer)))].join(', ')} through ${relay}`,
+      'relayed calls are slower, and fail when the relay stops: for a direct connection, open a port of one end to the other',
+    ),
   )
 }
 
-function judgeDials({ member, dials }: RootFacts): Finding | undefined {
+function judgeDials({ member, dials, vitals }: RootFacts): Finding | undefined {
   const failed = dials.filter((dial) => dial.failed !== undefined)
   if (failed.length === 0) return undefined
   const shown = failed.map(({ address, failed: why }) => `${visible(address)} (${why ?? ''})`).join(', ')
   const remedy = `open the port in the firewall or the router, or announce only addresses that work: 'greenroom up --announce'`
-  if (failed.length === dials.length)
+  if (failed.length === dials.length && vitals === undefined)
     return problem('addresses', `no address that ${showRef(member)} announces is reachable from here: ${shown}`, remedy)
   return note('addresses', `${showRef(member)} announces addresses that are unreachable from here: ${shown}`, remedy)
 }

@@ -184,9 +184,19 @@ function childLine(child: ChildTree, age: (since: number) => string): Line {
   ]
 }
 
-function connectionLine({ peer, address, direction, relayed, streams }: ActorVitals['connections'][number]): Line {
+function connectionLine({
+  peer,
+  address,
+  direction,
+  relayed,
+  relay,
+  streams,
+}: ActorVitals['connections'][number]): Line {
   return [
     span(`  ${cell(showName(peer), 16)} `),
-    span(`${direction}${relayed ? ', relayed' : ''}, ${showCount(streams, 'stream')}, ${visible(address)}`, 'dim'),
+    span(
+      `${direction}${relayed ? ', relayed' : ''}${relay ? ` by ${visible(relay.name)}` : ''}, ${showCount(streams, 'stream')}, ${visible(address)}`,
+      'dim',
+    ),
   ]
 }

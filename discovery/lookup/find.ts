@@ -10,7 +10,7 @@ import { targetOf } from '../records/actor-info.ts'
 import type { ActorRecord } from '../records/record.ts'
 import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
 import { type FindOptions, select, type Selection, selectionOf } from './selection.ts'
-import { lacksExternalAddress, warnUnreachable } from './warn-unreachable.ts'
+import { warnUnreachable } from './warn-unreachable.ts'
 
 /** Milliseconds before `waitForActor` retries actors that are registered but unreachable. */
 const RETRY_MS = 500
@@ -133,7 +133,7 @@ async function lookUp(discovery: Discovery, selection: Selection): Promise<LookU
     const record = found.find(({ peerId }) => !tried.has(peerId))
     if (record === undefined) {
       const [unreachable] = found
-      if (unreachable && lacksExternalAddress(discovery, unreachable)) warnUnreachable(discovery, unreachable)
+      if (unreachable && discovery.whyNoRoute(unreachable.peerId) !== undefined) warnUnreachable(discovery, unreachable)
       return { unreachable }
     }
     tried.add(record.peerId)

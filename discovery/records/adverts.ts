@@ -6,14 +6,17 @@ export interface Adverts {
   readonly awaits?: Uint8Array | true | undefined
   /** A digest of the revocations that its machine stores, if there are any. */
   readonly revocations?: Uint8Array | undefined
+  /** `resident` for a root that is preferred as a relay, and `off` for one that neither relays nor is relayed. */
+  readonly relay?: 'resident' | 'off' | undefined
 }
 
 export const NO_ADVERTS: Adverts = { publishes: new Uint8Array() }
 
 /** The entries for a record's list of keys. */
-export function advertEntries({ publishes, awaits, revocations }: Adverts): [key: string, value: unknown][] {
+export function advertEntries({ publishes, awaits, revocations, relay }: Adverts): [key: string, value: unknown][] {
   const entries: [string, unknown][] = [['publishes', publishes === true ? true : Buffer.from(publishes)]]
   if (awaits !== undefined) entries.push(['awaits', awaits === true ? true : Buffer.from(awaits)])
   if (revocations !== undefined) entries.push(['revocations', Buffer.from(revocations)])
+  if (relay !== undefined) entries.push(['relay', relay])
   return entries
 }

@@ -196,6 +196,7 @@ const metaShape = v.pipe(
     publishes: v.lenient(v.matching<Uint8Array | true>('hashes of topics', isPublishes)),
     awaits: v.lenient(v.matching<Uint8Array | true>('hashes of topics', isPublishes)),
     revocations: v.lenient(v.bytes(1, recordLimits.bytes)),
+    relay: v.lenient(v.oneOf('resident', 'off')),
   }),
 )
 
@@ -226,7 +227,7 @@ function readFields(fields: unknown): ActorRecord {
   if (hasParent === isRoot(record))
     throw fail('a root has no parent and names itself as root; every other actor has a parent and another root')
   if (parent === record.peerId) throw fail('parent is the actor itself')
-  const { proof, profile, publishes, awaits, revocations, modules: moreModules, kinds, ...said } = meta
+  const { proof, profile, publishes, awaits, revocations, relay, modules: moreModules, kinds, ...said } = meta
   const listed = { modules: record.modules, groups: said.groups ?? [] }
   const { modules, groups } = joinOverflow(listed, { modules: moreModules, kinds })
   return {
@@ -237,7 +238,7 @@ function readFields(fields: unknown): ActorRecord {
     ...(proof !== undefined && { proof }),
     ...(profile !== undefined && { profile }),
     ...(publishes !== undefined && {
-      adverts: { publishes, ...(awaits && { awaits }), ...(revocations && { revocations }) },
+      adverts: { publishes, ...(awaits && { awaits }), ...(revocations && { revocations }), ...(relay && { relay }) },
     }),
   }
 }

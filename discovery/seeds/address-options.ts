@@ -7,7 +7,7 @@ import { MAX_GATEWAYS } from '../../node/network/nat/port-mapping-limits.ts'
 import { webSocketEndpoint } from '../../node/network/transports/transport-addresses.ts'
 
 /** See `MeshOptions.relay`. */
-export type RelayOption = 'offer' | 'use' | 'auto' | readonly string[]
+export type RelayOption = 'off' | 'offer' | 'use' | 'auto' | readonly string[]
 
 /** Valid addresses for error messages. */
 const EXAMPLES = { listen: '/ip4/0.0.0.0/tcp/4001', announce: '/dns4/studio.example/tcp/4001' } as const
@@ -23,10 +23,10 @@ export function addressesType(use: keyof typeof EXAMPLES): OptionType<readonly s
 }
 
 export const relayType: OptionType<RelayOption> = (value, path) => {
-  if (value === 'offer' || value === 'use' || value === 'auto') return value
+  if (value === 'off' || value === 'offer' || value === 'use' || value === 'auto') return value
   if (!Array.isArray(value) && !(typeof value === 'string' && /[:/]/.test(value)))
     throw new InvalidArgument(
-      `${path} must be 'offer', 'use', 'auto' or an array of addresses, got ${showGiven(value)}`,
+      `${path} must be 'off', 'offer', 'use', 'auto' or an array of addresses, got ${showGiven(value)}`,
     )
   const addresses = readAddresses(value, path, 'dial')
   readJoinSeeds(addresses, path)

@@ -1,18 +1,11 @@
 import { isWrongPeer } from '../../node/network/security/wrong-peer.ts'
 import type { DialOutcome } from '../core/state/input.ts'
 import { isError } from '../../node/errors/is-error.ts'
-import { RelayUnreachable } from '../../node/network/nat/relay-unreachable.ts'
+import { isRefusal } from '../../node/network/connections/dial-refusal.ts'
 
-/** Classifies a failed dial. `refused` is definite, unlike a timeout: the port is closed or has another peer. */
+/** Classifies a failed dial. */
 export function outcomeOf(error: unknown): Exclude<DialOutcome, 'reached'> {
   return isRefusal(error) ? 'refused' : 'failed'
-}
-
-function isRefusal(error: unknown): boolean {
-  if (!isError(error) || error instanceof RelayUnreachable) return false
-  if (error instanceof AggregateError) return error.errors.length > 0 && error.errors.every(isRefusal)
-  const { code } = error as { code?: unknown }
-  return code === 'ECONNREFUSED' || isWrongPeer(error) || isRefusal(error.cause)
 }
 
 /** Whether the handshake failed, perhaps over a different secret. libp2p keeps only the original error's message. */

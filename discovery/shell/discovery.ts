@@ -97,6 +97,8 @@ export interface Discovery {
   lookupFailed(peerId: string): void
   /** Whether there is a connection to a peer, or one that only waits for the peer's handshake. */
   hasRoute(peerId: string): boolean
+  /** Why the last search found no route to a peer, with the cure; undefined if it has been connected since. */
+  whyNoRoute(peerId: string): string | undefined
   /** Replaces the set of banned peers, and removes them and their descendants. */
   ban(peerIds: readonly string[]): void
   /** Replaces the set of actors whose silence is explained by a debugger. */

@@ -211,6 +211,10 @@ class Shell implements Discovery {
     return this.#options.network.hasRoute(peerId)
   }
 
+  whyNoRoute(peerId: string): string | undefined {
+    return this.#options.network.routes.whyNone(peerId)
+  }
+
   lookupFailed(peerId: string): void {
     this.#core.feed({ type: 'lookupFailed', peerId })
   }

@@ -1,9 +1,11 @@
 import * as option from '../../node/input/option-types.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { relaysIn } from '../../node/network/connections/multiaddrs.ts'
+import { isExternalAddress, isRelayed, relaysIn } from '../../node/network/connections/multiaddrs.ts'
 import type { MeshSeeds } from '../joining/find-seeds.ts'
 import { type RelayOption, relayType } from '../../discovery/seeds/address-options.ts'
+import { routeMapOf } from '../../discovery/seeds/registry-routes.ts'
+import { isPrivateMesh } from '../../nursery/runtime/runtime-options.ts'
 import type { RelayConfig } from './relay.ts'
 import type { FromResident } from './shared-port.ts'
 
@@ -11,12 +13,14 @@ import type { FromResident } from './shared-port.ts'
 
 export interface RelayFeatureOptions {
   /**
-   * Relays connections to members that cannot be dialled, for example behind a NAT. Relayed traffic is encrypted end to
-   * end. Default none.
+   * `off` keeps this root from relaying for other programs, and its tree from being relayed. Default: two members that
+   * cannot dial each other are connected through a root that reaches both, and that cannot read their traffic.
    *
-   * `offer` makes this root a relay for all members.
+   * The other values set up a relay in advance, which members of releases before 0.7.0 need.
    *
-   * `use` makes this root and its descendants reachable through up to two relays among the roots that it joins through.
+   * `offer` lets all members keep a reservation at this root.
+   *
+   * `use` keeps reservations for this root and its descendants at up to two of the roots that it joins through.
    *
    * `auto` is like `use`, but skips relays that can dial this root directly, and advertises a forwarded port that they
    * find.
@@ -46,6 +50,12 @@ export interface SeedSettings {
   readonly seeds?: MeshSeeds
 }
 
+interface RouteSettings {
+  /** Whether the tree neither relays nor is relayed. */
+  readonly isRelayOff?: boolean
+  readonly isResident?: boolean
+}
+
 export const namedMesh: Feature = {
   async start(_settings, { options: { files } }) {
     if (files === undefined) return undefined
@@ -60,10 +70,31 @@ export const seedLookup: Feature<object, SeedSettings> = {
   },
 }
 
+export const routes: Feature<object, RouteSettings> = {
+  configure: (options: Addresses & RelayFeatureOptions) => ({ isRelayOff: refusesRelays(options) }),
+  inherit: ({ isRelayOff }) => (isRelayOff === true ? { isRelayOff } : {}),
+  start({ isRelayOff = false, isResident = false }, { options: { mesh, parent } }) {
+    if (isPrivateMesh(mesh)) return undefined
+    return {
+      onDiscovery(discovery) {
+        if (parent === undefined && (isRelayOff || isResident))
+          discovery.advertise({ relay: isRelayOff ? 'off' : 'resident' })
+      },
+      attach: ({ network, discovery }) => network.routes.start(routeMapOf(discovery, isRelayOff)),
+    }
+  },
+}
+
+/** A root that is told to listen only on its own machine is not to be reached from others. */
+function refusesRelays({ relay: choice, listen, announce = [] }: Addresses & RelayFeatureOptions): boolean {
+  if (choice !== undefined) return choice === 'off'
+  return listen !== undefined && ![...listen, ...announce].some((one) => isExternalAddress(one) || isRelayed(one))
+}
+
 export const relay: Feature<RelayFeatureOptions, SeedSettings & { readonly relays?: RelayConfig }> = {
   options: { relay: relayType },
   configure({ relay: choice, listen = [], announce = [] }: RelayFeatureOptions & Addresses) {
-    const wanted = choice === 'offer' ? undefined : choice
+    const wanted = choice === 'offer' || choice === 'off' ? undefined : choice
     if (wanted !== undefined && announce.length > 0)
       throw new InvalidArgument("announced addresses replace relayed ones: give either 'announce' or 'relay'")
     const listened = relaysIn(listen)
@@ -83,15 +114,15 @@ export const handoff: Feature = {
   },
 }
 
-export const sharedPort: Feature<object, { readonly isResident?: boolean; readonly fromResident?: FromResident }> = {
+export const sharedPort: Feature<object, RouteSettings & { readonly fromResident?: FromResident }> = {
   configure(options: Addresses & RelayFeatureOptions & { readonly profile?: string }, { isResident }) {
     const port = (options.listen ?? options.relay ?? options.announce?.[0]) === undefined
     const profile = options.profile === undefined
     return !isResident && (port || profile) ? { fromResident: { port, profile } } : { isResident }
   },
-  async start({ isResident, fromResident }, { options: { files } }) {
+  async start({ isResident, isRelayOff, fromResident }, { options: { files } }) {
     if (files === undefined) return undefined
-    if (isResident === true) return (await import('./shared-port.ts')).sharePort(files.rendezvous)
+    if (isResident === true) return (await import('./shared-port.ts')).sharePort(files.rendezvous, isRelayOff !== true)
     if (fromResident === undefined) return undefined
     return await (await import('./shared-port.ts')).useSharedPort(files.rendezvous, fromResident)
   },

@@ -14,7 +14,7 @@ import { holdableWait } from '../../nursery/runtime/teardown.ts'
 /** The relays through which a root is reached. */
 export interface RelayConfig {
   /** The choice of the `relay` option, if it makes one. */
-  readonly wanted: Exclude<RelayOption, 'offer'> | undefined
+  readonly wanted: Exclude<RelayOption, 'off' | 'offer'> | undefined
   /** Relays that are named by circuit addresses in `listen`. */
   readonly listened: readonly PeerHint[]
 }
@@ -47,7 +47,7 @@ export async function relay(
  * @throws GreenroomError `MESH_UNREACHABLE` when no address has a peer id and none answers
  */
 export async function findRelays(
-  wanted: Exclude<RelayOption, 'offer'>,
+  wanted: Exclude<RelayOption, 'off' | 'offer'>,
   seeds: MeshSeeds,
   secrets: MeshSecrets,
 ): Promise<readonly PeerHint[]> {

@@ -14,12 +14,12 @@ export interface FromResident {
 }
 
 /** For the resident root: tells this machine's programs its profile, and the relay that its own children use. */
-export function sharePort(rendezvous: Rendezvous): FeatureHooks {
+export function sharePort(rendezvous: Rendezvous, relays: boolean): FeatureHooks {
   let runtime: ActorRuntime | undefined
   const publish = async (): Promise<void> => {
     if (runtime === undefined) return
     // A reservation that is made before the machine has an address would hold none.
-    const relay = runtime.self.addresses.some(isExternalAddress) ? runtime.relay : undefined
+    const relay = relays && runtime.self.addresses.some(isExternalAddress) ? runtime.relay : undefined
     await rendezvous.offer({ profile: runtime.options.profile, relay })
   }
   return {

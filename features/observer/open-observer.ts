@@ -100,6 +100,13 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
     const gate = await findGate(rpc, others, mesh, identify)
     const connection = new ObserverConnection({ mesh, self: client.target(), gate, others, rpc, saveRoots, close })
     network.liveness.follow(connection)
+    network.routes.start({
+      name: `this command (${name})`,
+      isOff: false,
+      planner: () => connection.gate.id,
+      mayBeRemote: (peer) => peer !== connection.gate.id,
+      whenKnown: async () => {},
+    })
     network.idle.start({ idleMs: OBSERVER_IDLE_MS, keeps: (peer) => peer === connection.gate.id })
     return new ConnectedObserver(connection)
   } catch (error) {

@@ -10,6 +10,8 @@ import { DIAL_TIMEOUT_MS, type Libp2pComponents } from './connections/dialling.t
 import { joinEncrypter } from './security/join-endpoint.ts'
 import { readEnvSwitch } from '../input/environment.ts'
 import { lazyRelay, relayTransport } from './nat/lazy-relay.ts'
+import type { ServerComponents } from './nat/circuit-relay.ts'
+import { relayingForAll } from './nat/lazy-relay-server.ts'
 import { muxerOf } from './libp2p-internals/connection-fields.ts'
 import { fastEncrypter, fastMuxer } from './libp2p-internals/fast-path/fast-path.ts'
 import type { NetworkOptions } from './network-options.ts'
@@ -95,9 +97,8 @@ export async function startNode(
   const muxer = yamux({ ...MUXER_OPTIONS, ...(options.skipsMuxerPings === true && { keepAliveInterval: DAY_MS }) })
   const onFlood = (flooded: object): void => {
     const isFlooded = (connection: Connection): boolean => muxerOf(connection) === flooded
-    // `getConnections()` would take quadratic time, and any guest can cause a flood.
-    const byPeer = (node.services as unknown as Services).connections.getConnectionsMap()
-    for (const connections of byPeer.values()) {
+    // Any guest can cause a flood, so this must be cheap.
+    for (const connections of (node.services as unknown as Services).parts.connectionsByPeer()) {
       const connection = connections.find(isFlooded)
       if (connection !== undefined) return void floods.emit('flood', connection.remotePeer.toString())
     }
@@ -149,13 +150,14 @@ export async function startNode(
     services: {
       ...services,
       monitor: ({ events }: MonitorComponents) => new ConnectionMonitor(events, options.connectionCheckMs),
-      connections: ({ connectionManager }: { connectionManager: ConnectionIndex }): ConnectionIndex => ({
-        getConnectionsMap: () => connectionManager.getConnectionsMap(),
-      }),
       sockets: ({ upgrader, transportManager }: SocketComponents): SocketComponents => ({ upgrader, transportManager }),
-      parts: ({ addressManager, transportManager }: Libp2pComponents): Libp2pComponents => ({
-        addressManager,
-        transportManager,
+      parts: (
+        components: Pick<Libp2pComponents, 'addressManager' | 'transportManager'> & ServerComponents,
+      ): Libp2pComponents => ({
+        addressManager: components.addressManager,
+        transportManager: components.transportManager,
+        connectionsByPeer: () => components.connectionManager.getConnectionsMap().values(),
+        relayForAll: relayingForAll(() => node, components, options.relays === 'members'),
         ...(relay === lazy.make ? { loadRelay: lazy.load } : {}),
       }),
     },
@@ -166,15 +168,9 @@ export async function startNode(
   return node
 }
 
-/** The part of libp2p's connection manager that has each peer's connections. */
-interface ConnectionIndex {
-  getConnectionsMap(): { values(): Iterable<readonly Connection[]> }
-}
-
 /** The services of an actor's libp2p node. */
 export interface Services {
   parts: Libp2pComponents
-  connections: ConnectionIndex
   sockets: SocketComponents
   monitor: ConnectionMonitor
   gossip?: GossipSub

@@ -30,6 +30,8 @@ import { listenAt } from './nat/lazy-relay.ts'
 import type { Liveness } from './connections/liveness.ts'
 import { MeshSecrets } from './security/mesh-secrets.ts'
 import type { PortMapper } from './nat/port-mapper.ts'
+import { countCircuits } from './nat/relay-limits.ts'
+import { Routes } from './routes/routes.ts'
 import { StreamHandlers } from './stream-handlers.ts'
 import {
   bestOf,
@@ -67,6 +69,9 @@ export interface CallingNetwork
   readonly ends: ConnectionEnds
   readonly duplicates: DuplicateConnections
   readonly idle: IdleConnections
+  readonly routes: Routes
+  /** The number of connections that this node relays for others. */
+  circuits(): number
   readonly expiredSecrets: ExpiredSecretConnections
   /** Takes a reservation at a relay, whose address must end in its peer id. */
   listenAt(relay: string): Promise<void>
@@ -127,7 +132,6 @@ export async function startNetwork(given: NetworkOptions): Promise<Network> {
     )
     const { gossip, introductions, parts, sockets } = node.services as unknown as Services
     const dialling = new Dialling(node, blocked, parts)
-    const direct = new DirectUpgrade(node, parts, dialling)
     const closing = new AbortController()
     setMaxListeners(0, closing.signal)
     if (options.relays === 'members') {
@@ -139,6 +143,7 @@ export async function startNetwork(given: NetworkOptions): Promise<Network> {
       await serveDialBack(node, parts, closing.signal)
     }
     const network = wrap(node, secret, blocked, floods, dialling, options)
+    const direct = new DirectUpgrade(node, parts, dialling)
     if (gossip !== undefined) introductions?.follow(network.duplicates, gossip)
     const mapper = await startPortMapper(options, parts)
     // Announced addresses replace all others.
@@ -248,12 +253,15 @@ function wrap(
         { maxInboundStreams: MAX_STREAMS_PER_PEER + OTHER_STREAMS, maxOutboundStreams: MAX_STREAMS_PER_PEER },
       ),
   )
-  const { parts, monitor, connections } = node.services as unknown as Services
+  const { parts, monitor } = node.services as unknown as Services
+  // First, so that other listeners see which connections are on-demand.
+  const routes = new Routes(node, dialling, parts, handlers)
   const former = new ExpiredSecretConnections(node, secrets)
   skipProtocolWrites(node.peerStore)
   const duplicates = new DuplicateConnections(node)
-  const idle = new IdleConnections(node, dialling, () => connections.getConnectionsMap().values())
+  const idle = new IdleConnections(node, dialling, parts.connectionsByPeer)
   monitor.dialAgain = async (...again) => await dialling.dialAgain(...again)
+  monitor.bypass = async (connection) => await routes.bypass(connection)
   renewConnections(
     node,
     async (worn) => await duplicates.replace(worn, async () => await dialling.dialAgain(worn)),
@@ -269,6 +277,8 @@ function wrap(
     ends: new ConnectionEnds(node),
     duplicates,
     idle,
+    routes,
+    circuits: () => countCircuits(parts),
     expiredSecrets: former,
     listenAt: async (relay) =>
       await outsideScopes(async () => {
@@ -310,6 +320,7 @@ function wrap(
       former.close()
       duplicates.close()
       idle.close()
+      routes.close()
       dialling.close()
       await stopNode(node)
     },

@@ -90,6 +90,8 @@ export interface ConnectionVitals {
   readonly since: number
   /** Whether the connection goes through a relay. */
   readonly relayed: boolean
+  /** That relay. Absent for a direct connection, and in releases before 0.7.0. */
+  readonly relay?: ActorRef
   readonly streams: number
   /** Round-trip time. Null if it was not requested or the peer did not answer in time. */
   readonly roundTripMs: number | null

@@ -4,7 +4,7 @@ import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { logLevel } from '../../node/actor/log.ts'
 import { BRIEF_METER_LINGER_MS, METER_LINGER_MS } from '../../node/actor/process-meter.ts'
-import { isRelayed } from '../../node/network/connections/multiaddrs.ts'
+import { isRelayed, relayPeerOf } from '../../node/network/connections/multiaddrs.ts'
 import { GREENROOM_VERSION } from '../../node/system/version.ts'
 import { takeSnapshot } from '../../discovery/lookup/inspect.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
@@ -108,6 +108,7 @@ export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, b
         direction,
         since,
         relayed: isRelayed(address),
+        ...(isRelayed(address) && { relay: refOf(relayPeerOf(address) ?? '') }),
         streams: open,
         roundTripMs: roundTrips?.get(peer) ?? null,
       })),
@@ -125,7 +126,12 @@ export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, b
     traffic: treeTraffic(runtime),
     patterns: runtime.patterns.read(MAX_VITAL_ENTRIES),
     ...(!brief && {
-      totals: { connections: connections.length, ...creditTotals(streams), patterns: runtime.patterns.totals() },
+      totals: {
+        connections: connections.length,
+        circuits: network.circuits(),
+        ...creditTotals(streams),
+        patterns: runtime.patterns.totals(),
+      },
     }),
     discovery: discoveryOf(runtime, brief),
     children: childrenOf(runtime),

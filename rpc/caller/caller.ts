@@ -6,6 +6,7 @@ import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { ActorDied, type ActorRef, ActorTooSlow, Cancelled, LimitExceeded } from '../../node/errors/errors.ts'
 import type { CallingNetwork } from '../../node/network/network.ts'
 import { MAX_STREAMS_PER_PEER } from '../../node/network/libp2p-node.ts'
+import { NoRoute } from '../../node/network/routes/no-route.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import { type PartWire, startCall } from '../streams/argument-pumps.ts'
@@ -344,7 +345,7 @@ export class Caller {
     const end = this.#exitReports.endOf(target.id)
     if (end !== undefined) return actorEndedError(target, end.death, end.death ?? cause)
     const how = connection?.status === 'open' ? 'it is connected, but refused the stream' : 'it cannot be reached'
-    const hint = this.#network.liveness.explainLoss(target.id)
+    const hint = cause instanceof NoRoute ? ` (${cause.message})` : this.#network.liveness.explainLoss(target.id)
     return new ActorDied(target, `${how}; the call was not sent${hint}`, { cause, mayHaveRun: false, lost: true })
   }
 

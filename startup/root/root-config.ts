@@ -83,7 +83,8 @@ export async function loadRootConfig(
         throw new InvalidArgument(`${needs} a named mesh: give ${taker} a 'mesh' as well as '${option}'`)
     },
   }
-  for (const option of MEMBER_OPTIONS) if (options[option] && options[option] !== 'fresh') root.refuseInGuest(option)
+  for (const option of MEMBER_OPTIONS)
+    if (options[option] && options[option] !== 'fresh' && options[option] !== 'off') root.refuseInGuest(option)
   if (mesh === undefined && identity === 'kept')
     throw new InvalidArgument(`a kept identity is stored in a named mesh: give ${taker} a 'mesh' as well`)
   const quorum = checkArbiterOptions(arbiter, mesh, taker)

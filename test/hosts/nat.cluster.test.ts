@@ -49,11 +49,7 @@ describe.skipIf(reason !== undefined)(`hosts behind NAT${reason === undefined ? 
       `/ip4/${one.address}/tcp/${PORT}/p2p/${b.id}`,
       `/ip4/${relay.address}/tcp/${PORT}/p2p/${r.id}`,
     ])
-    await eventually(
-      'their routers let them talk directly',
-      async () => (await b.ways('c')).join() === 'direct,relayed',
-      20_000,
-    )
+    await eventually('their routers let them talk directly', async () => (await b.ways('c')).includes('direct'), 20_000)
     await r.kill()
     await eventually('its place is lost', async () => (await placesOf(b)) === 0)
     // they need it no more

@@ -108,7 +108,12 @@ export interface ActorDetail {
     readonly credit: { readonly items: number; readonly bytes: number }
     readonly queued: number
   }[]
-  readonly connections: readonly { readonly peer: Ref; readonly address: string; readonly relayed: boolean }[]
+  readonly connections: readonly {
+    readonly peer: Ref
+    readonly address: string
+    readonly relayed: boolean
+    readonly relay?: Ref
+  }[]
   /** Streams and connections that the actor did not list. */
   readonly leftOut: number
 }

@@ -86,6 +86,8 @@ class Silence {
 export class ConnectionMonitor implements Startable {
   /** Unset on a node that never dials. */
   dialAgain: DialAgain | undefined
+  /** Resolves to whether a connection's peer answers through a relay. Unset on a node that never dials. */
+  bypass: ((connection: Connection) => Promise<boolean>) | undefined
   readonly #checkMs: number
   readonly #watched = new Map<Connection, Watched>()
   readonly #byPeer = new Map<string, Watched[]>()
@@ -178,6 +180,14 @@ export class ConnectionMonitor implements Startable {
     // Each dial waits twice as long, because abandoned sockets fill a busy peer's accept queue.
     silence.nextDialAt = 2 * silence.checks
     this.dialAgain?.(connection, silence.checks * this.#checkMs, silence.signal).catch(ignore)
+    if (silence.unacknowledgedChecks > 0) void this.#bypass(watched)
+  }
+
+  async #bypass(watched: Watched): Promise<void> {
+    const { connection, silence } = watched
+    const isRelayed = await this.bypass?.(connection)
+    if (isRelayed === true && watched.silence === silence && isOverdue(watched))
+      abort(connection, 'its packets are lost, and the peer answers through a relay')
   }
 
   async #compare(watched: Watched, other: Connection): Promise<void> {

@@ -12,6 +12,7 @@ import { onAbort } from '../../scopes/on-abort.ts'
 import { ipOf, isOwn, localInterfaces } from './local-interfaces.ts'
 import { isExternalAddress, isRelayed, withPeer } from './multiaddrs.ts'
 import { bestOf } from './duplicate-connections.ts'
+import { NoRoute } from '../routes/no-route.ts'
 import { SOCKET_CONNECTED } from '../transports/transport-addresses.ts'
 
 /** Milliseconds that a dial may take, handshake included, unless the peer is alive and busy. */
@@ -33,6 +34,8 @@ export interface TransportDialOptions {
   readonly initiator?: boolean
   /** At a relayed address, asks for the socket to be passed on, and fails instead of using the relay. */
   readonly directOnly?: boolean
+  /** At a relayed address, uses the open connection to a relay that has agreed to carry this one. */
+  readonly onDemand?: boolean
 }
 
 interface RaceOptions extends Partial<Pick<TransportDialOptions, 'signal' | 'directOnly'>> {
@@ -53,6 +56,10 @@ export interface Libp2pComponents {
   }
   /** Loads the relay transport. Present only if the node started without it. */
   readonly loadRelay?: () => Promise<void>
+  /** Makes this node relay to any connected peer, also one without a reservation. Loads the relay if needed. */
+  readonly relayForAll: () => Promise<void>
+  /** Lists each peer's connections. `getConnections()` would take quadratic time. */
+  readonly connectionsByPeer: () => Iterable<readonly Connection[]>
 }
 
 /** The latest addresses of a peer; undefined when nothing is known of it. */
@@ -65,6 +72,13 @@ type GiveUpPolicy = (peer: string, giveUp: () => void) => () => void
 
 /** Leaves out the addresses at which a peer should not be dialled. */
 type AddressFilter = (peer: string, addresses: readonly string[]) => readonly string[]
+
+/**
+ * Returns the connection of a running dial, or one that is found in another way.
+ *
+ * @param isCall whether the peer is an actor that is called, and not a seed or a root that was lost
+ */
+type Fallback = (peer: string, dial: Promise<Connection>, isCall: boolean) => Promise<Connection>
 
 const keepAll: AddressFilter = (_peer, addresses) => addresses
 const neverGiveUp: GiveUpPolicy = () => () => {}
@@ -79,6 +93,8 @@ export class Dialling {
   readonly #races = new Map<string, Promise<Connection>>()
   /** By peer: dials that wait for a busy peer. */
   readonly #redials = new Map<string, Promise<Connection>>()
+  /** By peer: dials that ignore open connections. */
+  readonly #newDials = new Map<string, Promise<Connection>>()
   /** The attempts that were accepted and wait for the peer's handshake. */
   readonly #accepted = new Set<{ readonly peer: string }>()
   /** The addresses that a connection was dialled with. An observer or a guest has no address book. */
@@ -89,6 +105,7 @@ export class Dialling {
   #book: AddressBook = () => undefined
   #giveUpPolicy = neverGiveUp
   #filter = keepAll
+  #fallback: Fallback = async (_peer, dial) => await dial
 
   constructor(node: Libp2p, blocked: BlockedPeers, parts: Libp2pComponents) {
     this.#node = node
@@ -101,6 +118,10 @@ export class Dialling {
     this.#filter = filter
     this.#book = book
     this.#giveUpPolicy = giveUpPolicy
+  }
+
+  fallBackTo(fallback: Fallback): void {
+    this.#fallback = fallback
   }
 
   /** Aborts the dials that bypass libp2p's queue. A connection made after the node stops would leak. */
@@ -143,20 +164,44 @@ export class Dialling {
 
   /** Whether there is a connection to a peer, or one that only waits for the peer's handshake. */
   hasRoute(peer: string): boolean {
-    return this.#open(peer) !== undefined || this.#accepted.values().some((attempt) => attempt.peer === peer)
+    return this.#open(peer) !== undefined || this.isAccepted(peer)
+  }
+
+  /** Whether a new connection only waits for the peer's handshake. */
+  isAccepted(peer: string): boolean {
+    return this.#accepted.values().some((attempt) => attempt.peer === peer)
+  }
+
+  /** Counts a connection as accepted until a signal aborts, because a relay says that it waits for the peer. */
+  noteAccepted(peer: string, until: AbortSignal): void {
+    const attempt = { peer }
+    this.#accepted.add(attempt)
+    onAbort([until], () => this.#accepted.delete(attempt))
+  }
+
+  /** Dials a peer's addresses even if a connection is open. It has no fallback, and waits for a busy peer. */
+  async dialAnew(peer: string, addresses: readonly string[]): Promise<Connection> {
+    const latest = (): string[] => this.#latest(peer, addresses)
+    const dial =
+      this.#newDials.get(peer) ?? this.#redial(peer, latest, () => undefined).finally(() => this.#newDials.delete(peer))
+    this.#newDials.set(peer, dial)
+    return await dial
+  }
+
+  #latest(peer: string, addresses: readonly string[]): string[] {
+    return [...new Set([...(this.#book(peer) ?? []), ...addresses])]
   }
 
   async #connectOrRedial(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
-    const latest = (): string[] => [...new Set([...(this.#book(peer) ?? []), ...addresses])]
+    const latest = (): string[] => this.#latest(peer, addresses)
     const running = this.#redials.get(peer)
     if (running !== undefined) return await abandonable(running, signal)
     try {
-      return await this.connect(peer, latest(), signal)
+      return await this.#connect(peer, latest(), true, signal)
     } catch (error) {
-      if (signal?.aborted === true || !this.liveness.isAlive(peer)) throw error
-      const redial =
-        this.#redials.get(peer) ??
-        outsideScopes(async () => await this.#redial(peer, latest, error)).finally(() => this.#redials.delete(peer))
+      if (signal?.aborted === true || error instanceof NoRoute || !this.liveness.isAlive(peer)) throw error
+      const again = async (): Promise<Connection> => await this.#redial(peer, latest, () => this.#open(peer), error)
+      const redial = this.#redials.get(peer) ?? outsideScopes(again).finally(() => this.#redials.delete(peer))
       this.#redials.set(peer, redial)
       return await abandonable(redial, signal)
     }
@@ -167,14 +212,18 @@ export class Dialling {
    * has twice the time, because the peer may run a long job between any two steps of the handshake. libp2p's dial queue is
    * bypassed, since its timeouts are fixed and busy peers would hold all its slots.
    */
-  async #redial(peer: string, latest: () => string[], firstError: unknown): Promise<Connection> {
+  async #redial(
+    peer: string,
+    latest: () => string[],
+    open: () => Connection | undefined,
+    firstError: unknown = new Error('no address of the peer answers'),
+  ): Promise<Connection> {
     for (let ms = DIAL_TIMEOUT_MS; ; ms = Math.min(2 * ms, MAX_HANDSHAKE_MS)) {
       const all = this.#filter(peer, latest())
       const addresses = new Set([...all.filter((address) => address.startsWith(UNIX)), ...dialableFromHere(all)])
       const stalled = new Set<Multiaddr>()
-      const dialled =
-        this.#open(peer) ?? (await this.#race(peer, [...addresses], ms, { stalled }).catch(() => undefined))
-      const connection = this.#open(peer) ?? dialled
+      const dialled = open() ?? (await this.#race(peer, [...addresses], ms, { stalled }).catch(() => undefined))
+      const connection = open() ?? dialled
       if (connection !== undefined) return connection
       if (stalled.size === 0 || !this.liveness.isAlive(peer)) throw firstError
     }
@@ -198,15 +247,24 @@ export class Dialling {
     }
   }
 
-  /** Returns the best open connection, or dials only these addresses. */
+  /** Returns the best open connection, or dials only these addresses. If none answers, it tries the fallback. */
   async connect(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
+    return await this.#connect(peer, addresses, false, signal)
+  }
+
+  async #connect(
+    peer: string,
+    addresses: readonly string[],
+    isCall: boolean,
+    signal?: AbortSignal,
+  ): Promise<Connection> {
     const pause = this.#pauses.get(peer)
     if (pause !== undefined) await abandonable(pause, signal)
     const open = this.#open(peer)
     if (open !== undefined) return open
-    const dialled = await outsideScopes(
-      async () => await this.#dialLocalFirst(peer, this.#filter(peer, addresses), signal),
-    )
+    const dial = async (): Promise<Connection> =>
+      await this.#fallback(peer, this.#dialLocalFirst(peer, this.#filter(peer, addresses), signal), isCall)
+    const dialled = await abandonable(outsideScopes(dial), signal)
     // The peer may have dialled at the same moment.
     return this.#open(peer) ?? dialled
   }
@@ -219,11 +277,15 @@ export class Dialling {
     )
   }
 
-  /** Dials the direct addresses of a relayed peer. Throws if none answers. */
-  async connectDirectly(peer: string): Promise<void> {
+  /**
+   * Dials the direct addresses of a relayed peer. Throws if none answers.
+   *
+   * @param byHandoff also ask the relays in its addresses to pass a socket on
+   */
+  async connectDirectly(peer: string, byHandoff = false): Promise<void> {
     const latest = dialableFromHere(this.#book(peer) ?? [])
-    const direct = latest.filter((address) => address.includes('/tcp/') && !isRelayed(address))
-    await this.#race(peer, direct)
+    const direct = latest.filter((address) => address.includes('/tcp/') && (byHandoff || !isRelayed(address)))
+    await this.#race(peer, direct, DIAL_TIMEOUT_MS, { directOnly: true })
   }
 
   /**

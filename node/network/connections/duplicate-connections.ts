@@ -5,6 +5,7 @@ import { describeError } from '../../errors/errors.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { socketOf } from '../libp2p-internals/connection-fields.ts'
 import type { NetworkOptions } from '../network-options.ts'
+import { onDemand } from './connection-kinds.ts'
 import { answers } from './unresponsive-connections.ts'
 import { LoopTimer } from '../../scopes/loop-timer.ts'
 import { isRelayed, relayedBy } from './multiaddrs.ts'
@@ -43,16 +44,18 @@ export function bestOf(connections: readonly Connection[], self: PeerId): Connec
   const [first] = connections
   if (first === undefined || connections.length === 1) return first
   const direct = connections.filter(isForCalls)
-  const kept = direct.filter((connection) => !isRetired(connection))
+  const usable = direct.length > 0 ? direct : connections.filter((connection) => onDemand.has(connection))
+  const kept = usable.filter((connection) => !isRetired(connection))
   const direction = self.toString() < first.remotePeer.toString() ? 'outbound' : 'inbound'
-  return kept.find((connection) => connection.direction === direction) ?? kept[0] ?? direct[0] ?? first
+  return kept.find((connection) => connection.direction === direction) ?? kept[0] ?? usable[0] ?? first
 }
 
 /** Moves this side's streams to another connection to the same peer. */
 type Move = (to: Connection) => unknown
 
 /**
- * Keeps one direct connection per peer. Duplicates arise when both sides dial at once, or one dials several addresses.
+ * Keeps one connection per peer. Duplicates arise when both sides dial at once, one dials several addresses, or a direct
+ * connection follows an on-demand one.
  *
  * Each side moves its streams to the preferred connection, and the dialler closes the duplicate when it is idle. Two
  * probes ensure that nothing is in flight by then. An answer on the preferred connection shows that the peer opens no
@@ -132,7 +135,8 @@ export class DuplicateConnections {
   /** The connection that replaces this one, if any. */
   #replacementFor(connection: Connection): Connection | undefined {
     const { remotePeer, status } = connection
-    if (this.#closing.signal.aborted || status !== 'open' || !isForCalls(connection)) return undefined
+    if (this.#closing.signal.aborted || status !== 'open') return undefined
+    if (!isForCalls(connection) && !onDemand.has(connection)) return undefined
     const preferred = this.#bestFor(connection)
     // A relay reservation ends with the connection that it was made on.
     return preferred === connection || hasReservation(this.#node, remotePeer) ? undefined : preferred

@@ -7,6 +7,7 @@ import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { stopTimer } from '../../scopes/clock.ts'
 import { LoopTimer } from '../../scopes/loop-timer.ts'
 import { type MeshTimer, startMeshInterval } from '../../scopes/mesh-clock.ts'
+import { onDemand } from './connection-kinds.ts'
 import type { Dialling } from './dialling.ts'
 import { hasReservation } from './duplicate-connections.ts'
 import { isRelayed, withoutPeer } from './multiaddrs.ts'
@@ -139,8 +140,8 @@ export class IdleConnections {
     if (staysOpen || lanes === undefined || lanes.bytesWith(peer) !== bytes || this.#policy!.keeps(peer)) return false
     const isPassive = ({ protocol }: Stream): boolean =>
       protocol === lanes.protocol || protocol === IDLE_PROTOCOL || protocol.startsWith(GOSSIP_PREFIX)
-    const isSpare = ({ streams, remoteAddr }: Connection): boolean =>
-      streams.every(isPassive) && !isRelayed(remoteAddr.toString())
+    const isSpare = (connection: Connection): boolean =>
+      connection.streams.every(isPassive) && (onDemand.has(connection) || !isRelayed(connection.remoteAddr.toString()))
     return this.#node.getConnections(id).every(isSpare) && !lanes.isCalling(peer) && !hasReservation(this.#node, id)
   }
 
@@ -202,13 +203,14 @@ export class IdleConnections {
     setNewest(this.#factors, peer, factor, MAX_REMEMBERED_PEERS)
   }
 
-  /** Dials the peer, unless it is no actor, or a connection already shows that its registered addresses work. */
+  /** Dials the peer, unless it is no actor, or a connection already shows that its addresses or a relay work. */
   async #canDial(use: Use): Promise<boolean> {
     const addresses = this.#dialling.addressesOf(use.peer)?.map(withoutPeer)
     const connections = this.#node.getConnections(use.id)
     const isProof = ({ direction, remoteAddr }: Connection): boolean =>
       direction === 'outbound' && addresses?.includes(withoutPeer(remoteAddr)) === true
     if (addresses === undefined || connections.some(isProof)) return true
+    if (connections.some((connection) => onDemand.has(connection))) return true
     if (use.isDialling) return false
     use.isDialling = true
     try {

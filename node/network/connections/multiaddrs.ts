@@ -32,6 +32,11 @@ export function relayIn(address: string): string | undefined {
   return isRelayed(address) ? address.split(CIRCUIT)[0] : undefined
 }
 
+/** The peer id of the relay in a relayed address: of the last one, if that is itself reached through another. */
+export function relayPeerOf(address: string): string | undefined {
+  return /.*\/p2p\/([^/]+)\/p2p-circuit/.exec(address)?.[1]
+}
+
 /** The relays named in a list of listen addresses. */
 export function relaysIn(addresses: readonly string[]): { peerId: string; addrs: string[] }[] {
   return addresses.flatMap((address) => {

@@ -4,7 +4,7 @@ import { warnMissing } from './warn-missing.ts'
 
 /** Private fields of `libp2p`'s connection and of the `@libp2p/tcp` connection below it. */
 interface ConnectionFields {
-  readonly muxer?: { readonly ping?: () => Promise<unknown> }
+  readonly muxer?: { readonly ping?: () => Promise<unknown>; readonly getRTT?: () => number }
   readonly maConn?: { readonly socket?: { readonly localAddress?: string; readonly raw?: Socket } }
 }
 
@@ -45,6 +45,14 @@ export async function ping(connection: Connection): Promise<void> {
   const { muxer } = connection as ConnectionFields
   if (typeof muxer?.ping !== 'function') warnMissing('muxer.ping', 'idle connections are not pinged')
   await muxer?.ping?.()
+}
+
+/** The milliseconds that the last yamux ping took; undefined before the first answer. */
+export function roundTripOf(connection: Connection): number | undefined {
+  const { muxer } = connection as ConnectionFields
+  if (typeof muxer?.getRTT !== 'function') warnMissing('muxer.getRTT', 'near relays are not preferred')
+  const ms = muxer?.getRTT?.() ?? -1
+  return ms < 0 ? undefined : ms
 }
 
 /** The stream multiplexer of a connection. */

@@ -9,10 +9,14 @@ import { type Connection, type Listener, type PeerId, serviceDependencies, type 
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { RelayListener } from './relay-listener.ts'
 import { isRelayed, relayIn } from '../connections/multiaddrs.ts'
-import { tieReservationsToConnections, withSingleReader } from '../libp2p-internals/relay-server.ts'
+import { carriersTo } from '../connections/connection-kinds.ts'
+import type { TransportDialOptions } from '../connections/dialling.ts'
+import { bestOf } from '../connections/duplicate-connections.ts'
+import { tieReservationsToConnections, withHopStreams } from '../libp2p-internals/relay-server.ts'
 import { reservationStoreOf } from '../libp2p-internals/reservation-store.ts'
 import type { MeshSecrets } from '../security/mesh-secrets.ts'
 import { withHandoff } from '../handoff/handoff-dial.ts'
+import { MAX_RELAYED_CONNECTIONS } from './relay-limits.ts'
 import { RelayUnreachable } from './relay-unreachable.ts'
 import { describeError } from '../../errors/errors.ts'
 
@@ -20,13 +24,10 @@ import { describeError } from '../../errors/errors.ts'
 // Further actors are reachable only from their own machine.
 export const MAX_RELAYED_ACTORS = 4_096
 
-/** Relayed connections of one relay, and of one actor. @limit Internal */
-export const MAX_RELAYED_CONNECTIONS = 4_096
-
 /** Milliseconds that a request to or through a relay may take. A busy peer answers late; callers set shorter limits. */
 const RELAY_REQUEST_MS = 3_600_000
 
-type ServerComponents = CircuitRelayServerComponents & Pick<Components, 'events'>
+export type ServerComponents = CircuitRelayServerComponents & Pick<Components, 'events'>
 type Connections = Pick<Components['connectionManager'], 'getConnections'>
 
 /**
@@ -42,9 +43,8 @@ export function relayService(): (components: ServerComponents) => CircuitRelaySe
     maxOutboundStopStreams: MAX_RELAYED_CONNECTIONS,
   })
   return (components) => {
-    const direct = withDirectOnly(withoutSockets(components))
-    const server = make(withSingleReader(direct))
-    tieReservationsToConnections(server, direct)
+    const server = make(withHopStreams(withCarriersOnly(withoutSockets(components))))
+    tieReservationsToConnections(server, withDirectOnly(components))
     return server
   }
 }
@@ -69,7 +69,7 @@ export function relayTransport(secrets: MeshSecrets): (components: Components) =
   })
   // The transport requires identify to discover relays. Ours are configured, and child actors lack that service.
   return (components) => {
-    const transport = make(withDirectOnly(withoutUpkeep(components)))
+    const transport = make(withCarriersOnly(withoutUpkeep(components)))
     const store = reservationStoreOf(transport)
     if (store !== undefined) transport.createListener = (): Listener => new RelayListener(store, components)
     const dialBy: Transport['dial'] = transport.dial.bind(transport)
@@ -82,7 +82,12 @@ export function relayTransport(secrets: MeshSecrets): (components: Components) =
         })
       return await dialBy(address, options)
     }
-    const dial = withHandoff(dialRelay, components.transportManager, secrets)
+    const dialListed = withHandoff(dialRelay, components.transportManager, secrets)
+    const dial: Transport['dial'] = async (address, options) =>
+      await ((options as Pick<TransportDialOptions, 'onDemand'>).onDemand === true ? dialBy : dialListed)(
+        address,
+        options,
+      )
     // The stock filters know neither WebSocket paths nor nanomsg.
     transport.listenFilter = (all) => all.filter((address) => isRelayed(address.toString()))
     transport.dialFilter = transport.listenFilter
@@ -101,11 +106,29 @@ function withoutUpkeep(components: Components): Components {
   }) as Components
 }
 
-/** Hides relayed connections, because relays cannot be chained. */
+/** Hides relayed connections, because a reservation needs a direct one. */
 function withDirectOnly<C extends { readonly connectionManager: Connections }>(components: C): C {
   const { connectionManager } = components
-  const getConnections = (peer?: PeerId): Connection[] =>
-    connectionManager.getConnections(peer).filter(({ remoteAddr }) => !isRelayed(remoteAddr.toString()))
-  const narrowed = Object.create(connectionManager, { getConnections: { value: getConnections } }) as unknown
+  return withConnections(components, (peer) =>
+    connectionManager.getConnections(peer).filter(({ remoteAddr }) => !isRelayed(remoteAddr.toString())),
+  )
+}
+
+/** Shows only the connections that may carry a relayed one. libp2p takes the first, so that is the best. */
+function withCarriersOnly<C extends Pick<Components, 'peerId'> & { readonly connectionManager: Connections }>(
+  components: C,
+): C {
+  return withConnections(components, (peer) => {
+    const carriers = carriersTo(components.connectionManager, peer)
+    const best = peer && bestOf(carriers, components.peerId)
+    return best === undefined ? carriers : [...new Set([best, ...carriers])]
+  })
+}
+
+function withConnections<C extends { readonly connectionManager: Connections }>(
+  components: C,
+  getConnections: (peer?: PeerId) => Connection[],
+): C {
+  const narrowed = Object.create(components.connectionManager, { getConnections: { value: getConnections } }) as unknown
   return Object.create(components, { connectionManager: { value: narrowed } }) as C
 }

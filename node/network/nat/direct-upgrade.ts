@@ -2,13 +2,14 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { backoffMs, jitter } from '../../async/backoff.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
+import { onDemand } from '../connections/connection-kinds.ts'
 import type { Dialling, Libp2pComponents } from '../connections/dialling.ts'
 import { describeError } from '../../errors/errors.ts'
 import type { HolePunching } from './hole-punching.ts'
 import { areaLog } from '../../actor/log.ts'
 import { shortageOf } from '../../system/shortage.ts'
 import { localInterfaces } from '../connections/local-interfaces.ts'
-import { isOfThisMachine, isRelayed, relayIn } from '../connections/multiaddrs.ts'
+import { isExternalAddress, isOfThisMachine, isRelayed, relayIn } from '../connections/multiaddrs.ts'
 
 /**
  * Attempts before a connection stays relayed. Hole punching fails if both sides start it, or one is busy.
@@ -17,6 +18,8 @@ import { isOfThisMachine, isRelayed, relayIn } from '../connections/multiaddrs.t
 const DIRECT_TRIES = 4
 /** Milliseconds between attempts, doubled each time, with jitter. @limit Internal */
 const DIRECT_PAUSE_MS = 1_000
+/** The longest pause between two dials of a peer that is reached through a relay on demand. @limit Connections */
+const MAX_DIRECT_PAUSE_MS = 30_000
 
 /**
  * Upgrades relayed connections to direct ones, and retries when a direct connection breaks.
@@ -27,12 +30,12 @@ const DIRECT_PAUSE_MS = 1_000
 export class DirectUpgrade {
   readonly #node: Libp2p
   readonly #parts: Libp2pComponents
-  readonly #dialling: Pick<Dialling, 'connectDirectly'>
+  readonly #dialling: Pick<Dialling, 'connectDirectly' | 'addressesOf'>
   readonly #closing = new AbortController()
   readonly #upgrading = new Set<string>()
   #loading: Promise<HolePunching | undefined> | undefined
 
-  constructor(node: Libp2p, parts: Libp2pComponents, dialling: Pick<Dialling, 'connectDirectly'>) {
+  constructor(node: Libp2p, parts: Libp2pComponents, dialling: Pick<Dialling, 'connectDirectly' | 'addressesOf'>) {
     this.#node = node
     this.#parts = parts
     this.#dialling = dialling
@@ -47,6 +50,7 @@ export class DirectUpgrade {
   }
 
   readonly #onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
+    if (onDemand.has(connection)) void outsideScopes(async () => await this.#keepDialling(connection))
     if (!usesRemoteRelay(connection)) {
       // The relay on this machine could not pass the socket on, but the dialler may have an open port.
       if (connection.direction === 'inbound' && isRelayed(connection.remoteAddr.toString()))
@@ -111,6 +115,17 @@ export class DirectUpgrade {
   async #dialCaller(connection: Connection): Promise<void> {
     for (let tried = 0; tried < DIRECT_TRIES && this.#isNeeded(connection); tried++)
       await this.#dialAfter(backoffMs(tried, DIRECT_PAUSE_MS), connection)
+  }
+
+  /** A broken link may be mended at any time, so an on-demand connection never stops trying. */
+  async #keepDialling(connection: Connection): Promise<void> {
+    const peer = connection.remotePeer.toString()
+    for (let tried = 0; connection.status === 'open' && !this.#closing.signal.aborted; tried++) {
+      await this.#pause(backoffMs(tried, DIRECT_PAUSE_MS, MAX_DIRECT_PAUSE_MS))
+      // A failure only means that the connection stays relayed.
+      if (this.#isNeeded(connection) && this.#dialling.addressesOf(peer)?.some(isExternalAddress) === true)
+        await this.#dialling.connectDirectly(peer, true).catch(() => {})
+    }
   }
 
   /** The peer may be directly reachable even though its relay won the dial race. */

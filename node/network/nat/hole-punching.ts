@@ -4,6 +4,7 @@ import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { jitter } from '../../async/backoff.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
+import { punched } from '../connections/connection-kinds.ts'
 import { firstToAnswer } from '../connections/dial-race.ts'
 import type { Libp2pComponents } from '../connections/dialling.ts'
 import { describeError } from '../../errors/errors.ts'
@@ -105,12 +106,13 @@ export class HolePunching {
     const options = { localAddress, localPort, initiator: role === 'lead' }
     for (;;) {
       try {
-        await firstToAnswer(
+        const connection = await firstToAnswer(
           [multiaddr(address)],
           async (target, own) => await this.#parts.transportManager.dial(target, { ...options, signal: own }),
           (late) => late.abort(new Error('the dial completed after its timeout')),
           signal,
         )
+        punched.add(connection)
         return
       } catch (error) {
         if (signal.aborted) throw error

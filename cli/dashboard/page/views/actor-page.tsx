@@ -97,11 +97,14 @@ const CONNECTIONS: readonly Column<ActorDetail['connections'][number]>[] = [
   { title: 'Peer', cell: ({ peer }) => <ActorLink actor={peer} /> },
   {
     title: 'Through',
-    cell: ({ address, relayed }) => (
-      <span class="muted" title={address}>
-        {relayed ? 'a relay' : address.startsWith('/unix') ? 'a local socket' : address}
-      </span>
-    ),
+    cell: ({ address, relayed, relay }) =>
+      relay ? (
+        <ActorLink actor={relay} />
+      ) : (
+        <span class="muted" title={address}>
+          {relayed ? 'a relay' : address.startsWith('/unix') ? 'a local socket' : address}
+        </span>
+      ),
   },
 ]
 const CHILDREN: readonly Column<ActorRow>[] = [

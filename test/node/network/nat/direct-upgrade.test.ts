@@ -22,7 +22,10 @@ test('a peer that connected through a relay is first dialled at its own addresse
     dialled.push(to)
     open.push({ remoteAddr: multiaddr('/ip4/198.51.100.7/tcp/4001') } as Connection)
   }
-  const ways = new DirectUpgrade(node as unknown as Libp2p, {} as Libp2pComponents, { connectDirectly })
+  const ways = new DirectUpgrade(node as unknown as Libp2p, {} as Libp2pComponents, {
+    connectDirectly,
+    addressesOf: () => [],
+  })
   const relayed = {
     remotePeer: peerIdFromString(peer),
     remoteAddr: multiaddr(`/ip4/198.51.100.1/tcp/4001/p2p/${relay}/p2p-circuit/p2p/${peer}`),

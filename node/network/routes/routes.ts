@@ -1,0 +1,172 @@
+import type { Connection, Libp2p } from '@libp2p/interface'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { areaLog } from '../../actor/log.ts'
+import { addNewest, setNewest } from '../../async/bounded.ts'
+import { describeError } from '../../errors/errors.ts'
+import { outsideScopes } from '../../scopes/cancel-scope.ts'
+import { LoopTimer } from '../../scopes/loop-timer.ts'
+import { carriersTo, onDemand, punched } from '../connections/connection-kinds.ts'
+import { isRefusal } from '../connections/dial-refusal.ts'
+import { DIAL_TIMEOUT_MS, type Dialling, type Libp2pComponents } from '../connections/dialling.ts'
+import { bestOf } from '../connections/duplicate-connections.ts'
+import { isRelayed, relayPeerOf } from '../connections/multiaddrs.ts'
+import type { StreamHandlers } from '../stream-handlers.ts'
+import type { RouteParts } from './carriers.ts'
+import type { Failure } from './find-route.ts'
+import { NoRoute } from './no-route.ts'
+import { type RelayHistory, ROUTE_PROTOCOL, type RouteMap } from './route-map.ts'
+
+/** How long a dial may go unanswered before a relay is tried beside it. @limit Connections */
+export const RELAY_AFTER_MS = 500
+/** For this long, the result of a failed search stands for further ones. @limit Internal */
+const NO_ROUTE_MS = 1_000
+/** Peers of which an actor remembers the last route. @limit Internal */
+const MAX_REMEMBERED_ROUTES = 4_096
+const MAX_RECENT_RELAYS = 2
+
+type Found = Connection | Failure | undefined
+
+/**
+ * Falls back to a relay when a peer cannot be dialled. The code that finds routes and serves them loads on first use.
+ */
+export class Routes implements RelayHistory {
+  readonly recent = new Set<string>()
+  readonly #node: Libp2p
+  readonly #dialling: Dialling
+  readonly #parts: Libp2pComponents
+  readonly #handlers: Pick<StreamHandlers, 'handle'>
+  readonly #closing = new AbortController()
+  readonly #searches = new Map<string, Promise<Found>>()
+  readonly #failures = new Map<string, Failure & { readonly at: number }>()
+  /** Direction, relay and peer of the on-demand connections that are about to open. */
+  readonly #expected = new Set<string>()
+  /** How each peer's last connection had come about. */
+  readonly #lastRoutes = new Map<string, 'local' | 'dialled' | 'indirect'>()
+  #route: RouteParts | undefined
+
+  constructor(node: Libp2p, dialling: Dialling, parts: Libp2pComponents, handlers: Pick<StreamHandlers, 'handle'>) {
+    this.#node = node
+    this.#dialling = dialling
+    this.#parts = parts
+    this.#handlers = handlers
+    node.addEventListener('connection:open', ({ detail }) => this.#onOpen(detail))
+    node.addEventListener('connection:close', ({ detail }) => this.#onClose(detail))
+  }
+
+  /** Until this is called, peers are only dialled. */
+  start(map: RouteMap): void {
+    const expect: RouteParts['expect'] = (direction, relay, peer) =>
+      addNewest(this.#expected, `${direction} ${relay} ${peer}`, MAX_REMEMBERED_ROUTES)
+    const route = { node: this.#node, dialling: this.#dialling, parts: this.#parts, map, expect, history: this }
+    this.#route = route
+    this.#dialling.fallBackTo(async (peer, dial, isCall) => await this.#dialOrRelay(route, peer, dial, isCall))
+    void this.#handlers.handle(ROUTE_PROTOCOL, (stream, asker) => {
+      const serve = async (): Promise<void> =>
+        await (await import('./serve-routes.ts')).serveRoute(route, stream, asker, this.#closing.signal)
+      outsideScopes(serve).catch((error: Error) => stream.abort(error))
+    })
+  }
+
+  close(): void {
+    this.#closing.abort(new Error('the actor is stopping'))
+  }
+
+  carrierTo(peer: string): Connection | undefined {
+    return bestOf(carriersTo(this.#node, peerIdFromString(peer)), this.#node.peerId)
+  }
+
+  relayTo(peer: string): string | undefined {
+    const relayed = this.#node.getConnections(peerIdFromString(peer)).find((connection) => onDemand.has(connection))
+    return relayed && relayPeerOf(relayed.remoteAddr.toString())
+  }
+
+  /** Why the last search found no route to a peer; undefined if it has been connected since, or was never sought. */
+  whyNone(peer: string): string | undefined {
+    return this.#failures.get(peer)?.text
+  }
+
+  /** Looks for a way around a connection that loses all packets. Returns whether the peer answers through a relay. */
+  async bypass(connection: Connection): Promise<boolean> {
+    const peer = connection.remotePeer.toString()
+    if (this.#route?.map.mayBeRemote(peer) !== true) return false
+    const found = await this.#search(this.#route, peer, false)
+    return isConnection(found) && onDemand.has(found)
+  }
+
+  async #dialOrRelay(route: RouteParts, peer: string, dial: Promise<Connection>, isCall: boolean): Promise<Connection> {
+    if (this.#lastRoutes.get(peer) === 'local' || !(await this.#needsRelay(peer, dial))) return await dial
+    if (!route.map.mayBeRemote(peer)) return await dial
+    const search = this.#search(route, peer, isCall)
+    const first = await Promise.race([dial.catch(async () => await search), search])
+    if (isConnection(first)) return first
+    try {
+      return await dial
+    } catch (cause) {
+      if (first === undefined || this.#suggestsDeath(peer, cause, first)) throw cause
+      throw new NoRoute(first.text, { cause })
+    }
+  }
+
+  /** Waits until a dial has failed, or is late although the peer's system has not accepted it. */
+  async #needsRelay(peer: string, dial: Promise<Connection>): Promise<boolean> {
+    const { promise, resolve } = Promise.withResolvers<boolean>()
+    const start = performance.now()
+    const isAccepted = (): boolean => this.#dialling.isAccepted(peer)
+    const timer = new LoopTimer(RELAY_AFTER_MS, () => resolve(true), isAccepted).unref()
+    dial.then(
+      () => resolve(false),
+      // Only an accepted dial is still waited for at its timeout. Its peer is busy, and would be so through a relay.
+      () => resolve(performance.now() - start < DIAL_TIMEOUT_MS / 2),
+    )
+    return await promise.finally(() => timer.stop())
+  }
+
+  /** A refusal says something about a peer only if a dial, by either side, has connected the two before. */
+  #suggestsDeath(peer: string, error: unknown, { mayBeAlive }: Failure): boolean {
+    return !mayBeAlive && this.#lastRoutes.get(peer) === 'dialled' && isRefusal(error)
+  }
+
+  async #search(route: RouteParts, peer: string, isCall: boolean): Promise<Found> {
+    if (isCall) await route.map.whenKnown(peer)
+    const failure = this.#failures.get(peer)
+    if (failure !== undefined && performance.now() - failure.at < NO_ROUTE_MS) return failure
+    const search = this.#searches.get(peer) ?? this.#find(route, peer).finally(() => this.#searches.delete(peer))
+    this.#searches.set(peer, search)
+    return await search
+  }
+
+  async #find(route: RouteParts, peer: string): Promise<Found> {
+    try {
+      const { findRoute } = await import('./find-route.ts')
+      const found = await findRoute(route, peer, this.#closing.signal)
+      if (found !== undefined && !isConnection(found))
+        setNewest(this.#failures, peer, { ...found, at: performance.now() }, MAX_REMEMBERED_ROUTES)
+      return found
+    } catch (error) {
+      // Loading needs a free file descriptor.
+      areaLog('node').warn(`no relay can be sought for ${peer.slice(-8)}: ${describeError(error)}`)
+      return undefined
+    }
+  }
+
+  #onOpen(connection: Connection): void {
+    const peer = connection.remotePeer.toString()
+    const relay = relayPeerOf(connection.remoteAddr.toString())
+    this.#failures.delete(peer)
+    if (relay === undefined || !this.#expected.delete(`${connection.direction} ${relay} ${peer}`)) return
+    onDemand.add(connection)
+    addNewest(this.recent, relay, MAX_RECENT_RELAYS)
+  }
+
+  #onClose(connection: Connection): void {
+    if (this.#route === undefined) return
+    const address = connection.remoteAddr.toString()
+    const isIndirect = isRelayed(address) || punched.has(connection)
+    const last = isIndirect ? 'indirect' : address.startsWith('/unix/') ? 'local' : 'dialled'
+    setNewest(this.#lastRoutes, connection.remotePeer.toString(), last, MAX_REMEMBERED_ROUTES)
+  }
+}
+
+function isConnection(found: Found): found is Connection {
+  return found !== undefined && 'remotePeer' in found
+}

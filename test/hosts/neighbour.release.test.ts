@@ -1,0 +1,169 @@
+// Long: each test starts several hosts, and some wait for a dead connection to be noticed.
+import { describe, expect, test } from 'vitest'
+import { eventually } from '../support/eventually.ts'
+import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { oldestAndNewest, releasedBuild, releasesSince } from '../support/released.ts'
+import { block, openOnly, translate } from './support/firewall.ts'
+import { startMachines } from './support/machines.ts'
+import { expectCalls, expectRoute, joinWithChild } from './support/neighbours.ts'
+import { type Host, whyNoNetwork } from './support/network.ts'
+import { freeze, GRACE_MS, mesh, startRoot, startUp } from './support/routes.ts'
+
+const reason = whyNoNetwork()
+const listen = [':4001']
+
+describe.skipIf(reason !== undefined)(
+  `a shared neighbour${reason === undefined ? '' : `: ${reason}`}`,
+  { timeout: 240_000 },
+  () => {
+    expectNothingLeft()
+
+    test.for(['drop', 'reject with tcp reset'] as const)(
+      'leads around a broken link until it is mended (%s)',
+      async (verdict) => {
+        using machines = startMachines(3)
+        const [hub, one, two] = machines.hosts as [Host, Host, Host]
+        await startUp(machines, hub)
+        const a = await joinWithChild(machines, one, hub, { name: 'a', listen })
+        const b = await joinWithChild(machines, two, hub, { name: 'b', listen })
+        await expectCalls(a, 'a', 'b')
+        {
+          using _broken = block(machines.network.router, one, [two], verdict)
+          for (const [from, to] of [
+            ['a', 'b'],
+            ['a-child', 'b-child'],
+          ] as const)
+            await eventually(
+              `${from} calls ${to}`,
+              async () => (await a.call(from, 'tryCall', to)) === 'answered',
+              30_000,
+            )
+          await expectRoute(a, 'a', 'b', 'up1')
+        }
+        await expectRoute(a, 'a', 'b', 'direct', 60_000)
+        expect([await a.call('a', 'verdicts'), await b.call('b', 'verdicts')]).toEqual([0, 0])
+      },
+    )
+
+    test('may itself have no port', async () => {
+      using machines = startMachines(3)
+      const [laptop, one, two] = machines.hosts as [Host, Host, Host]
+      machines.network.split([one], [two])
+      const a = await startRoot(machines, one, { name: 'a', listen, profile: 'lan' })
+      await a.spawn('a', 'a-child', { graceMs: GRACE_MS })
+      const join = await machines.greenroom(one, 'invite', ...mesh)
+      await machines.greenroom(laptop, 'join', join)
+      machines.network.heal()
+      const b = await joinWithChild(machines, two, one, { name: 'b', listen })
+      await startRoot(machines, laptop, { name: 'laptop' })
+      using _broken = block(machines.network.router, one, [two], 'reject with tcp reset')
+      await expectRoute(a, 'a', 'b', 'laptop')
+      await expectCalls(a, 'a', 'b')
+      await expectCalls(b, 'b', 'a')
+    })
+
+    test('is left for a direct connection behind two NATs', async () => {
+      using machines = startMachines(3)
+      const [hub, ...routers] = machines.hosts as [Host, Host, Host]
+      const [one, two] = routers.map((router) => machines.network.behind(router)) as [Host, Host]
+      for (const router of routers) translate(router)
+      await startUp(machines, hub)
+      const a = await joinWithChild(machines, one, hub, { name: 'a', listen })
+      await joinWithChild(machines, two, hub, { name: 'b' })
+      await expectCalls(a, 'a', 'b')
+      await expectRoute(a, 'a', 'b', 'direct', 60_000)
+      await expectRoute(a, 'a-child', 'b-child', 'direct', 60_000)
+    })
+
+    test("has a laptop's child dial a host that calls it", async () => {
+      using machines = startMachines(2)
+      const [server, laptop] = machines.hosts as [Host, Host]
+      openOnly(laptop, 1)
+      const a = await startRoot(machines, server, { name: 'a', listen, profile: 'lan' })
+      await a.spawn('a', 'a-child', { graceMs: GRACE_MS })
+      await joinWithChild(machines, laptop, server, { name: 'b' })
+      await expectCalls(a, 'a', 'b')
+      await expectRoute(a, 'a', 'b-child', 'direct')
+      await expectRoute(a, 'a-child', 'b-child', 'direct')
+    })
+
+    test('is replaced by another when it freezes, and no end is declared dead', async () => {
+      using machines = startMachines(4)
+      const [hub, spare, one, two] = machines.hosts as [Host, Host, Host, Host]
+      machines.network.split([one], [two])
+      const up = await startUp(machines, hub)
+      await joinWithChild(machines, spare, hub, { name: 'spare', listen })
+      const a = await joinWithChild(machines, one, hub, { name: 'a' })
+      await joinWithChild(machines, two, hub, { name: 'b' })
+      await expectCalls(a, 'a', 'b')
+      await expectRoute(a, 'a', 'b', 'up1')
+      using _frozen = freeze(up.pid)
+      await expectRoute(a, 'a', 'b', 'spare', 40_000)
+      await eventually(
+        'the children talk',
+        async () => (await a.call('a-child', 'tryCall', 'b-child')) === 'answered',
+        30_000,
+      )
+      const downs = await machines.greenroom(spare, 'events', '--type', 'down', '--json', ...mesh)
+      const dead = downs.split('\n').map((line) => JSON.parse(line).actor.name)
+      expect(dead).toEqual(['up1'])
+    })
+
+    test('waits for a child that computes for longer than a search lasts', async () => {
+      using machines = startMachines(3)
+      const [hub, one, two] = machines.hosts as [Host, Host, Host]
+      await startUp(machines, hub)
+      const a = await joinWithChild(machines, one, hub, { name: 'a' })
+      const b = await joinWithChild(machines, two, hub, { name: 'b' })
+      await eventually('the child is listed', async () => await a.call('a', 'lists', 'b-child'))
+      const computed = b.call('b-child', 'compute', 15_000)
+      expect(await a.call('a', 'knows', 'b-child')).toBe(true)
+      expect(await a.call('a-child', 'tryCall', 'b-child')).toBe('answered')
+      await computed
+    })
+
+    test.for([{ relay: 'off' }, { listen: ['127.0.0.1:0'] }] as const)(
+      'does not lead to or from a program with %j',
+      async (options) => {
+        using machines = startMachines(3)
+        const [hub, one, two] = machines.hosts as [Host, Host, Host]
+        await startUp(machines, hub)
+        const a = await joinWithChild(machines, one, hub, { name: 'a' })
+        const b = await joinWithChild(machines, two, hub, { name: 'b', ...options })
+        expect(await a.call('a', 'tryCall', 'b')).toMatch(
+          /a \(\w+\) has no route to b \(\w+\).*its program has relay: 'off'/,
+        )
+        expect(await a.call('a-child', 'tryCall', 'b-child')).toMatch(/has no route to b-child.*relay: 'off'/)
+        expect(await b.call('b-child', 'tryCall', 'a')).toMatch(
+          /has no route to a .*the program of b-child \(\w+\) has relay: 'off'/,
+        )
+        expect(await a.call('a', 'knows', 'b')).toBe(false)
+        expect([await a.call('a', 'verdicts'), await b.call('b', 'verdicts')]).toEqual([0, 0])
+      },
+    )
+
+    test.for(oldestAndNewest(releasesSince('0.1.0')))('names a peer of %s that has to be upgraded', async (release) => {
+      const build = await releasedBuild(release)
+      using machines = startMachines(4)
+      const [hub, one, two, three] = machines.hosts as [Host, Host, Host, Host]
+      machines.network.split([one], [two, three])
+      await startUp(machines, hub, '--relay', 'offer')
+      const a = await joinWithChild(machines, one, hub, { name: 'a' })
+      await joinWithChild(machines, two, hub, { name: 'old', profile: 'lan' }, build)
+      await joinWithChild(machines, three, hub, { name: 'using', profile: 'lan', relay: 'use' }, build)
+      expect(await a.call('a', 'tryCall', 'old')).toMatch(/no route to old .*before 0.7.0.*relay: 'use': upgrade old/)
+      expect(await a.call('a', 'tryCall', 'old-child')).toMatch(/no route to old-child .*before 0.7.0/)
+      await expectCalls(a, 'a', 'using')
+      expect(await a.call('a', 'verdicts')).toBe(0)
+    })
+
+    test("relays nothing with relay: 'off'", async () => {
+      using machines = startMachines(3)
+      const [hub, one, two] = machines.hosts as [Host, Host, Host]
+      await startUp(machines, hub, '--relay', 'off')
+      const a = await joinWithChild(machines, one, hub, { name: 'a' })
+      await joinWithChild(machines, two, hub, { name: 'b' })
+      expect(await a.call('a', 'tryCall', 'b')).toMatch(/no root relays between the two.*up1 \(\w+\) has relay: 'off'/)
+    })
+  },
+)
