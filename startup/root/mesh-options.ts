@@ -56,8 +56,8 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
    *
    * `ws://host:port` selects WebSocket. `sp+tcp://host:port` and `sp+ipc:///path` select nanomsg.
    *
-   * If other machines cannot dial a root, their `findActor` skips it and its local children, and `waitForActor` keeps
-   * waiting and logs a warning. `greenroom members` shows it as `silent`.
+   * A root that other machines cannot dial is reached through a relay, unless this option has only loopback addresses.
+   * Then their `findActor` skips it and its local children, and `waitForActor` keeps waiting and logs a warning.
    */
   readonly listen?: readonly string[]
   /** At most 8 addresses to advertise instead of the listen addresses, behind a NAT or a proxy. Default none. */

@@ -15,7 +15,7 @@ describe.skipIf(reason !== undefined)(`hosts behind NAT${reason === undefined ? 
   const runtime = useRuntimeDir()
   expectNothingLeft()
 
-  // Security: Use a remote root as a relay uninvited
+  // Security: Keep a reservation at a remote root uninvited
   test('and their actors are reachable through a member that relays, but not through one that does not', async ({
     skip,
   }) => {

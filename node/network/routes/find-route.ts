@@ -51,6 +51,8 @@ class RouteSearch {
   /** Aborts when the peer's own root cannot connect to it. */
   readonly #gone = new AbortController()
   #plan: RoutePlan | undefined
+  /** Why there is no plan, although the peer may be alive. */
+  #unplanned: string | undefined
 
   constructor(route: RouteParts, peer: string) {
     this.#route = route
@@ -72,6 +74,8 @@ class RouteSearch {
   }
 
   failure(): Failure | undefined {
+    if (this.#unplanned !== undefined)
+      return { text: `${this.#route.map.name} cannot dial it, and ${this.#unplanned}`, mayBeAlive: true }
     if (this.#plan === undefined || this.#gone.signal.aborted) return undefined
     const refusals = [...this.#refusals].map(([relay, refusal]) => [showActor(relay), refusal] as const)
     return {
@@ -84,8 +88,12 @@ class RouteSearch {
     const { map, history } = this.#route
     const planner = map.planner()
     if (planner === undefined) return await map.plan?.(this.#peer, history)
+    const root = `the root ${planner.slice(-8)}, which chooses its relays,`
+    this.#unplanned = `${root} has not answered: try again`
     const connection = await openCarrier(this.#route, planner, {}, signal)
-    return (await ask(connection, { verb: 'plan', peer: this.#peer }, signal)).plan
+    const { status, plan } = await ask(connection, { verb: 'plan', peer: this.#peer }, signal)
+    this.#unplanned = status === 'older' ? `${root} runs a release before 0.7.0: upgrade it` : undefined
+    return plan
   }
 
   async #connectTo({ id, addresses }: Stop, signal: AbortSignal): Promise<Connection> {

@@ -101,7 +101,7 @@ describe('a mesh', () => {
     ['trust', 'warning', root('b', {}, { discovery: { stretch: 3, heard: 0.2 } })],
     ['connections', 'warning', root('b', {}, { leftOut: MANY_CONNECTIONS })],
     ['versions', 'warning', root('b', {}, { versions: { greenroom: '2.0.0' } })],
-    ['addresses', 'problem', root('b', { dials: [{ address: '/ip4/192.0.2.1/tcp/1', failed: 'ECONNREFUSED' }] })],
+    ['addresses', 'note', root('b', { dials: [{ address: '/ip4/192.0.2.1/tcp/1', failed: 'ECONNREFUSED' }] })],
     [
       'addresses',
       'note',
@@ -126,12 +126,13 @@ describe('a mesh', () => {
     expect(joined(root('a'), root('b'), root('c'))).toEqual([])
   })
 
-  test('of several hosts needs addresses that mean something on the others', () => {
-    const member = { ...root('b').member, addresses: ['/ip4/127.0.0.1/tcp/1', '/unix/x'] }
-    expect(findings(judgeMesh(mesh([root('a'), root('b', { member }, { host: 'there' })])), 'addresses')).toEqual([
-      'warning',
-    ])
-    expect(findings(judgeMesh(mesh([root('a'), root('b', { member })])), 'addresses')).toEqual([])
+  test('says who is reached through whom, unless there is a direct connection too', () => {
+    const ref = (name: string) => ({ name, id: `id-of-${name}` })
+    const relayed = (name: string) => ({ peer: ref(name), relayed: true, relay: ref('hub') })
+    const connections = [relayed('b'), relayed('c'), relayed(''), { peer: ref('c'), relayed: false }]
+    const routes = judgeMesh(mesh([root('a', {}, { connections })])).filter(({ check }) => check === 'routes')
+    expect(JSON.stringify(routes)).toMatch(/"a \([^)]+\) reaches b \([^)]+\) through hub /)
+    expect(routes).toHaveLength(1)
   })
 
   test('without an arbiter is broken, with a provisional one it needs care, and suspicions and losses are told', () => {
