@@ -1,20 +1,33 @@
+import { isIPv6 } from 'node:net'
 import { selectAddresses } from '../../node/network/connections/announced-addresses.ts'
 import type { Network } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { ipOf, localInterfaces } from '../../node/network/connections/local-interfaces.ts'
+import {
+  areInterfacesCached,
+  inDialOrder,
+  ipOf,
+  isLinkLocal,
+  listInterfaces,
+  localInterfaces,
+  outwardIps,
+} from '../../node/network/connections/local-interfaces.ts'
 import { isRelayed, isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
 import type { Discovery, Observation } from '../shell/discovery.ts'
 import { recordLimits } from '../records/record.ts'
 import { sameStrings } from '../core/registry/version.ts'
+import { hasOtherRoute, isRemoved } from './address-probes.ts'
 
-/**
- * Polling interval of the local addresses. An address is gone when it is replaced, or missing twice in a row.
- * @limit Internal
- */
+/** Polling interval of the local addresses. @limit Internal */
 export const ADDRESS_CHECK_MS = 500
+/** How long an address may be missing before its connections are aborted. Lost packets end them as late. @limit Internal */
+export const MISSING_ADDRESS_MS = 30_000
+/** How often peers are dialled from the other addresses meanwhile. A new address is tried at once. @limit Internal */
+export const OTHER_ROUTE_MS = 5_000
+/** Outward addresses that each poll tests while the list of interfaces is cached. Real interfaces come first in it. */
+const TESTED_ADDRESSES = 2
 
 export interface AddressChangesOptions {
-  readonly network: Pick<Network, 'addresses' | 'foundAddresses' | 'ends'>
+  readonly network: Pick<Network, 'addresses' | 'foundAddresses' | 'ends' | 'dialAgain'>
   readonly discovery: Pick<Discovery, 'state' | 'onEvent'>
   /** Receives the actor's new addresses. */
   readonly onChange: (addresses: readonly string[]) => void
@@ -22,27 +35,42 @@ export interface AddressChangesOptions {
   readonly interfaces?: () => ReadonlyMap<string, string>
 }
 
+/** An address that the system no longer lists, and that may come back. */
+interface MissingAddress {
+  /** The name of its interface. */
+  readonly name: string
+  readonly goneAt: number
+  dialAt: number
+}
+
 /**
  * Detects address changes of this machine and of peers, and aborts connections on addresses that are gone.
  *
  * A socket gets no error when its address disappears: TCP would retransmit for 15 minutes. Local changes are found by
  * polling, and peers' changes in their signed records.
+ *
+ * The system also omits the addresses of a link that is down for a moment. So a missing address keeps its connections
+ * and stays published until it is *gone*: its interface is up with another address, its peers answer from another
+ * address, or it has been missing for {@link MISSING_ADDRESS_MS}.
  */
 export class AddressChanges {
   readonly #options: AddressChangesOptions
   readonly #stops: (() => void)[]
   readonly #log = areaLog('discovery')
-  #known: ReadonlySet<string>
-  #missing: ReadonlySet<string> = new Set()
+  readonly #missing = new Map<string, MissingAddress>()
+  #present: ReadonlyMap<string, string>
+  #outward: readonly string[]
   #published: readonly string[]
-  /** The local and found addresses for which the published ones are known to be right. */
+  /** The found addresses and relays for which the published ones are known to be right. */
   #polled: string | undefined
+  #isClosed = false
 
   /** @param told the addresses that are currently published */
   constructor(options: AddressChangesOptions, told: readonly string[]) {
     this.#options = options
     this.#published = told
-    this.#known = this.#present()
+    this.#present = (options.interfaces ?? localInterfaces)()
+    this.#outward = outwardIps(this.#present)
     const timer = setInterval(() => this.#poll(), ADDRESS_CHECK_MS)
     timer.unref()
     const { network, discovery } = options
@@ -56,6 +84,7 @@ export class AddressChanges {
   }
 
   close(): void {
+    this.#isClosed = true
     for (const stop of this.#stops) stop()
   }
 
@@ -65,31 +94,82 @@ export class AddressChanges {
     this.#poll()
   }
 
+  /** Where the list of interfaces is costly, it is read anew only when an outward address has disappeared. */
   #poll(): void {
-    const present = this.#present()
-    const missing = [...this.#known].filter((address) => !present.has(address))
-    const hasNew = [...present].some((address) => !this.#known.has(address))
-    // A replaced address is gone. One that is only missing may come back.
-    const gone = new Set(missing.filter((address) => hasNew || this.#missing.has(address)))
-    const doubtful = missing.filter((address) => !gone.has(address))
-    this.#known = new Set([...present, ...doubtful])
-    this.#missing = new Set(doubtful)
-    if (gone.size > 0) {
-      const count = this.#options.network.ends.abortStranded(gone)
-      this.#log.info(`this machine no longer has ${[...gone].join(', ')}: closed ${count} connections`)
-    }
-    if (doubtful.length > 0) return
+    const { interfaces } = this.#options
+    const awaitsAddress = this.#missing.entries().some(([ip, { name }]) => outwardIps(new Map([[ip, name]])).length > 0)
+    if (interfaces === undefined && !awaitsAddress && areInterfacesCached()) void this.#testAddresses()
+    this.#update((interfaces ?? (awaitsAddress ? listInterfaces : localInterfaces))())
+  }
+
+  async #testAddresses(): Promise<void> {
+    const removed = await Promise.all(this.#outward.slice(0, TESTED_ADDRESSES).map(isRemoved))
+    if (removed.includes(true) && !this.#isClosed) this.#update(listInterfaces())
+  }
+
+  #update(present: ReadonlyMap<string, string>): void {
+    if (present !== this.#present) this.#compare(present)
+    for (const [ip, missing] of this.#missing) this.#judge(ip, missing)
     // Asking libp2p costs several times as much as this poll. A relayed address also depends on the relay's record.
-    const polled = [...present, ...this.#options.network.foundAddresses()].join()
-    if (polled === this.#polled && !this.#published.some(isRelayed)) return
+    const { network, discovery } = this.#options
+    const relays = this.#published.flatMap((one) => discovery.state.registry.get(relayOf(one) ?? '')?.addrs ?? [])
+    const polled = [...network.foundAddresses(), ...relays].join()
+    if (polled === this.#polled) return
     this.#polled = polled
     this.#publish()
   }
 
+  #compare(present: ReadonlyMap<string, string>): void {
+    const before = this.#present
+    this.#present = present
+    if (present.size === before.size && present.keys().every((ip) => before.has(ip))) return
+    const now = performance.now()
+    const outward = outwardIps(present)
+    const hasNew = outward.some((ip) => !before.has(ip) && !this.#missing.has(ip))
+    for (const ip of present.keys()) this.#missing.delete(ip)
+    for (const [ip, name] of before)
+      if (!present.has(ip))
+        this.#missing.set(ip, { name, goneAt: now + MISSING_ADDRESS_MS, dialAt: now + OTHER_ROUTE_MS })
+    if (hasNew) for (const missing of this.#missing.values()) missing.dialAt = now
+    this.#outward = outward
+    this.#polled = undefined
+  }
+
+  #judge(ip: string, missing: MissingAddress): void {
+    const now = performance.now()
+    const replaces = ([other, name]: [string, string]): boolean =>
+      name === missing.name && isIPv6(other) === isIPv6(ip) && !isLinkLocal(other)
+    if (now >= missing.goneAt || (!isLinkLocal(ip) && this.#present.entries().some(replaces))) this.#giveUp(ip)
+    else if (now >= missing.dialAt && this.#outward.length > 0) {
+      missing.dialAt = now + OTHER_ROUTE_MS
+      void this.#giveUpIfMoved(ip)
+    }
+  }
+
+  async #giveUpIfMoved(ip: string): Promise<void> {
+    const hasMoved = await hasOtherRoute(this.#options.network, ip, this.#outward)
+    if (!hasMoved || this.#isClosed || !this.#missing.has(ip)) return
+    this.#giveUp(ip)
+    this.#publish()
+  }
+
+  #giveUp(ip: string): void {
+    this.#missing.delete(ip)
+    this.#polled = undefined
+    const count = this.#options.network.ends.abortStranded(new Set([ip]))
+    this.#log[count > 0 ? 'info' : 'debug'](`this machine no longer has ${ip}: closed ${count} connections`)
+  }
+
   #publish(): void {
     const { network, discovery, onChange } = this.#options
-    const now = followRelays(network.addresses(), (peer) => discovery.state.registry.get(peer)?.addrs)
-    if (sameStrings(now, this.#published)) return
+    const own = network.addresses()
+    // libp2p has just read the interfaces, and may be the first to miss an address.
+    this.#compare((this.#options.interfaces ?? listInterfaces)())
+    // Peers would abort their connections to an address that the record drops.
+    const kept = this.#published.filter((address) => this.#missing.has(ipOf(address) ?? ''))
+    const all = kept.length === 0 ? own : inDialOrder([...own, ...kept], this.#present)
+    const now = followRelays(all, (peer) => discovery.state.registry.get(peer)?.addrs)
+    if (sameStrings(now.toSorted(), this.#published.toSorted())) return
     this.#log.info(`the addresses of this actor are ${now.join(', ')} now`)
     this.#published = now
     // libp2p reads the interfaces later than the poll, so the next poll confirms a change.
@@ -105,11 +185,6 @@ export class AddressChanges {
     if (record.addrs.length < recordLimits.addrs)
       this.#options.network.ends.abortAt(record.peerId, goneBetween(previous.addrs, record.addrs))
     if (this.#published.some((address) => relayOf(address) === record.peerId)) this.#publish()
-  }
-
-  #present(): ReadonlySet<string> {
-    const { interfaces = localInterfaces } = this.#options
-    return new Set(interfaces().keys())
   }
 }
 

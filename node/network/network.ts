@@ -58,7 +58,7 @@ interface OpenConnection {
 }
 
 const OF_HANDLERS = ['handle', 'expect'] as const
-const OF_DIALLING = ['connect', 'reach', 'follow', 'hasRoute'] as const
+const OF_DIALLING = ['connect', 'reach', 'follow', 'hasRoute', 'dialAgain'] as const
 
 /** A libp2p node that calls and is called. */
 export interface CallingNetwork

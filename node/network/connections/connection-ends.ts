@@ -41,6 +41,11 @@ export class ConnectionEnds {
     return unlink
   }
 
+  /** The connections with this local IP address. */
+  from(ip: string): Connection[] {
+    return this.#node.getConnections().filter((connection) => ownIpOf(connection) === ip)
+  }
+
   /** Aborts connections whose local IP address is gone, and returns their number. TCP would retry for 15 minutes. */
   abortStranded(gone: ReadonlySet<string>): number {
     const stranded = this.#node.getConnections().filter((connection) => gone.has(ownIpOf(connection) ?? ''))

@@ -6,15 +6,40 @@ const INNER = /^(docker|br-|veth|virbr|vmnet|vboxnet|vnet|lxc|lxd|podman|cni|fla
 const LOOPBACK = /^(127\.|::1$)/
 const LINK_LOCAL = /^(169\.254\.|fe80:)/
 
+/** A list of the interfaces that took more milliseconds than this is cached. That needs some dozens of them. */
+const COSTLY_LIST_MS = 0.5
+/** It is cached for this many times its cost, so that listing takes 0.05% of a core. */
+const CACHE_FACTOR = 2_000
+/** The longest time that it is cached. @limit Internal */
+const MAX_CACHE_MS = 60_000
+
 let latest: ReadonlyMap<string, string> | undefined
+let latestCostMs = 0
+let cachedUntil = 0
 
 /**
- * Maps this machine's IP addresses to interface names. Returns the previous result if the system call fails.
+ * Maps this machine's IP addresses to interface names. On a machine with many containers, where the list takes
+ * milliseconds, it may be up to a minute old.
+ *
+ * @throws as {@link listInterfaces} does
+ */
+export function localInterfaces(): ReadonlyMap<string, string> {
+  return latest !== undefined && areInterfacesCached() ? latest : listInterfaces()
+}
+
+/** Whether {@link localInterfaces} would answer without asking the system. */
+export function areInterfacesCached(): boolean {
+  return performance.now() < cachedUntil
+}
+
+/**
+ * Like {@link localInterfaces}, but always asks the system. Returns the previous result if that fails.
  *
  * @throws GreenroomError `NO_INTERFACES` when there is no previous result
  */
-export function localInterfaces(): ReadonlyMap<string, string> {
+export function listInterfaces(): ReadonlyMap<string, string> {
   const found = new Map<string, string>()
+  const [began, cpu] = [performance.now(), process.cpuUsage()]
   try {
     for (const [name, addresses] of Object.entries(networkInterfaces()))
       for (const { address } of addresses ?? []) found.set(address, name)
@@ -27,7 +52,18 @@ export function localInterfaces(): ReadonlyMap<string, string> {
     )
   }
   latest = found
+  cacheIfCostly(began, cpu)
   return found
+}
+
+/** Elapsed time includes other processes, and CPU time other threads. So the least of both, in two lists, is the cost. */
+function cacheIfCostly(began: number, cpuBefore: NodeJS.CpuUsage): void {
+  const now = performance.now()
+  const { user, system } = process.cpuUsage(cpuBefore)
+  const thisCostMs = Math.min(now - began, (user + system) / 1_000)
+  const costMs = Math.min(thisCostMs, latestCostMs)
+  latestCostMs = thisCostMs
+  cachedUntil = costMs < COSTLY_LIST_MS ? 0 : now + Math.min(costMs * CACHE_FACTOR, MAX_CACHE_MS)
 }
 
 /** A fingerprint of this machine's IP addresses, for detecting a change of network. */
@@ -43,9 +79,14 @@ export function isOwn(ip: string | undefined, interfaces: ReadonlyMap<string, st
 
 /** The IP addresses at which other machines can reach this one: those of IPv4, or of IPv6 if there are none. */
 export function outwardIps(interfaces: ReadonlyMap<string, string> = localInterfaces()): string[] {
-  const all = [...interfaces.keys()].filter((ip) => isOwn(ip, interfaces) && !LOOPBACK.test(ip) && !LINK_LOCAL.test(ip))
+  const all = [...interfaces.keys()].filter((ip) => isOwn(ip, interfaces) && !LOOPBACK.test(ip) && !isLinkLocal(ip))
   const ipv4 = all.filter((ip) => !ip.includes(':'))
   return ipv4.length > 0 ? ipv4 : all
+}
+
+/** Whether an interface gives itself this address, without a network. */
+export function isLinkLocal(ip: string): boolean {
+  return LINK_LOCAL.test(ip)
 }
 
 /** The IP address that a multiaddr starts with, if any. */

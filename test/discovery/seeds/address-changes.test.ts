@@ -1,5 +1,10 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { ADDRESS_CHECK_MS, AddressChanges, followRelays } from '../../../discovery/seeds/address-changes.ts'
+import {
+  ADDRESS_CHECK_MS,
+  AddressChanges,
+  followRelays,
+  MISSING_ADDRESS_MS,
+} from '../../../discovery/seeds/address-changes.ts'
 import type { Observation } from '../../../discovery/shell/discovery.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
 
@@ -26,6 +31,7 @@ function machine(...ips: readonly string[]) {
   const ends = {
     abortStranded: (gone: ReadonlySet<string>) => stranded.push([...gone]),
     abortAt: (peer: string, isGone: (address: string) => boolean) => left.push([peer, CONNECTIONS.filter(isGone)]),
+    from: () => [],
     watchMoves: () => unlink,
     onListening: (listener: () => void) => {
       onListening = listener
@@ -61,8 +67,9 @@ function machine(...ips: readonly string[]) {
       relayed = through
       onListening()
     },
+    /** Each address is on eth0, unless `%` and a name follow it. */
     become: (...next: readonly string[]) => {
-      interfaces = new Map(next.map((ip) => [ip, 'eth0']))
+      interfaces = new Map(next.map((one) => [one.split('%')[0]!, one.split('%')[1] ?? 'eth0']))
       vi.advanceTimersByTime(ADDRESS_CHECK_MS)
     },
   }
@@ -89,15 +96,36 @@ test('a poll asks libp2p for its addresses only after a change, such as a mapped
   changes.close()
 })
 
-test('an address counts as gone only after two polls without it', () => {
+test('a missing address keeps its connections and stays published until it comes back', () => {
+  const { changes, told, stranded, become } = machine('192.0.2.1')
+  become()
+  vi.advanceTimersByTime(MISSING_ADDRESS_MS - 2 * ADDRESS_CHECK_MS)
+  become('192.0.2.1')
+  vi.advanceTimersByTime(MISSING_ADDRESS_MS)
+  expect([told, stranded]).toEqual([[], []])
+  changes.close()
+})
+
+test('an address that stays missing is gone after MISSING_ADDRESS_MS', () => {
+  const { changes, told, stranded, become } = machine('192.0.2.1')
+  become()
+  vi.advanceTimersByTime(MISSING_ADDRESS_MS)
+  expect([told, stranded]).toEqual([[[]], [['192.0.2.1']]])
+  changes.close()
+})
+
+test.each(['192.0.2.9%wlan0', '169.254.0.7'])('a new address %s does not replace a missing one', (other) => {
+  const { changes, told, stranded, become } = machine('192.0.2.1')
+  become(other)
+  expect(stranded).toEqual([])
+  expect(told).toEqual([[at(other.split('%')[0]!), at('192.0.2.1')]])
+  changes.close()
+})
+
+test('an address that is removed from a working interface is gone at once', () => {
   const { changes, told, stranded, become } = machine('192.0.2.1', '192.0.2.9')
   become('192.0.2.9')
-  become('192.0.2.1', '192.0.2.9')
-  expect([told, stranded]).toEqual([[], []])
-  become('192.0.2.9')
-  become('192.0.2.9')
-  expect(told).toEqual([[at('192.0.2.9')]])
-  expect(stranded).toEqual([['192.0.2.1']])
+  expect([told, stranded]).toEqual([[[at('192.0.2.9')]], [['192.0.2.1']]])
   changes.close()
 })
 

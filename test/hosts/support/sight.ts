@@ -53,6 +53,8 @@ export type Question =
   | { readonly ask: 'invite'; readonly addresses?: readonly string[] }
   /** Reports the kinds of its connections to another actor. */
   | { readonly ask: 'ways'; readonly to: string }
+  /** Claims a name without waiting and keeps it. Reports `held`, or the name of the error. */
+  | { readonly ask: 'claim'; readonly name: string }
   | { readonly ask: 'leave' }
 
 /** The results of `findActor` and `getArbiter`, with their time. */
@@ -97,7 +99,7 @@ export interface MemberPlan {
   readonly startMethod: StartMethod
   /** Whether it starts actors for others. */
   readonly allowSpawn: boolean
-  readonly profile: 'loopback' | 'lan'
+  readonly profile: 'loopback' | 'lan' | 'wan'
   readonly identity: 'fresh' | 'kept'
   readonly listen: readonly string[] | undefined
   readonly join: readonly string[]
