@@ -9,11 +9,12 @@ import type { VerifiedRecord } from './registry/fact.ts'
 import { noteHeard, noteLag } from './swim/health.ts'
 import type { Input, TimerName } from './state/input.ts'
 import { onClaimHandover, reviewGracePeriod } from './leases/claim-table.ts'
+import { awaitJoin, onJoining, onJoinTimer, onSearched, reviewJoin } from './swim/joining.ts'
 import * as links from './swim/links.ts'
 import type { Message } from './state/messages.ts'
 import { flush, flushToChildren } from './state/outbox.ts'
 import { askOlderRoots } from './state/peer-profiles.ts'
-import { compare, onBuckets } from './swim/pull.ts'
+import { compare, onBuckets, startPull } from './swim/pull.ts'
 import { requestNext, announceLeave, mergeOwnRecord } from './swim/own-record.ts'
 import { onPersisted, onPersistFailed } from './election/persisted.ts'
 import * as probes from './swim/probes.ts'
@@ -58,7 +59,15 @@ export function step(state: CoreState, now: number, rng: () => number, input: In
 
 function start(
   turn: Turn,
-  { own, expectPeers = false, votes, resumed = false, answer }: Extract<Input, { type: 'start' }>,
+  {
+    own,
+    expectPeers = false,
+    searches = 0,
+    joinWait,
+    votes,
+    resumed = false,
+    answer,
+  }: Extract<Input, { type: 'start' }>,
 ): void {
   const { state, now } = turn
   // An earlier process with this peer id may have made a promise that is still in force.
@@ -73,8 +82,9 @@ function start(
     sync.join(turn, true)
     return
   }
-  if (root) state.joinBy = now + state.profile.joinWait
-  if (answer === undefined) sync.awaitJoin(turn)
+  state.searches = searches
+  if (root) state.joinBy = now + (joinWait ?? state.profile.joinWait)
+  if (answer === undefined) awaitJoin(turn)
   else sync.applyInitialState(turn, answer)
 }
 
@@ -89,6 +99,15 @@ function dispatch(turn: Turn, input: Exclude<Input, { type: 'start' }>): void {
       return
     case 'peers':
       links.addPeers(turn, input.peers)
+      return
+    case 'searched':
+      onSearched(turn, input.isConclusive)
+      return
+    case 'answered':
+      links.onAnswered(turn, input.peerId)
+      return
+    case 'pull':
+      startPull(turn, input.peerId)
       return
     case 'connected':
       links.onConnected(turn, input.peerId, input.isRemote === true)
@@ -151,7 +170,7 @@ const timers: Readonly<Record<TimerName, (turn: Turn) => void>> = {
   handDown: flushToChildren,
   sync: sync.onSyncTimer,
   join: (turn) => {
-    sync.onJoinTimer(turn)
+    onJoinTimer(turn)
     dialMoreSeeds(turn)
   },
   links: planDials,
@@ -174,6 +193,7 @@ function onMessage(turn: Turn, from: string, via: 'stream' | 'gossip', message: 
     const isNew = turn.state.registry.stored(from) === undefined
     mergeFacts(turn, from, via, message.facts)
     if (isNew) sync.onChildKnown(turn, from)
+    if (via === 'stream') onJoining(turn, from, message)
     return
   }
   // All other messages are valid only on a neighbour's stream.
@@ -294,6 +314,7 @@ function leave(turn: Turn): void {
 
 /** Updates derived state once, at the end of a step. */
 function settle(turn: Turn): void {
+  reviewJoin(turn)
   reviewRival(turn)
   // Winning or abandoning an election requires another review.
   for (let round = 0; turn.review && round < 4; round++) {

@@ -22,7 +22,7 @@ export const ADDRESS_CHECK_MS = 500
 /** How long an address may be missing before its connections are aborted. Lost packets end them as late. @limit Internal */
 export const MISSING_ADDRESS_MS = 30_000
 /** How often peers are dialled from the other addresses meanwhile. A new address is tried at once. @limit Internal */
-export const OTHER_ROUTE_MS = 5_000
+const OTHER_ROUTE_MS = 5_000
 /** Outward addresses that each poll tests while the list of interfaces is cached. Real interfaces come first in it. */
 const TESTED_ADDRESSES = 2
 

@@ -43,7 +43,8 @@ export interface JoinSeeds {
  */
 export function readJoinSeeds(addresses: readonly string[], path = 'join'): JoinSeeds {
   if (!Array.isArray(addresses)) return { hints: readJoinAddresses(addresses), places: [] }
-  const places = (addresses as readonly string[]).filter(isHostAndPort)
+  for (const address of addresses as readonly string[]) checkTransport(address, path)
+  const places = [...new Set((addresses as readonly string[]).filter(isHostAndPort))]
   const hints = readJoinAddresses(
     (addresses as readonly string[]).filter((address) => !isHostAndPort(address)),
     path,
@@ -53,6 +54,14 @@ export function readJoinSeeds(addresses: readonly string[], path = 'join'): Join
       `${path} takes at most ${MAX_JOIN_PLACES} addresses without peer ids, got ${places.length}`,
     )
   return { hints, places }
+}
+
+/** QUIC, WebTransport and WebRTC addresses are valid multiaddrs, which no root can dial. */
+function checkTransport(address: string, path: string): void {
+  if (!componentsOf(address).some(({ name }) => name === 'udp' || name.startsWith('webrtc'))) return
+  throw new InvalidArgument(
+    `${path} cannot use the address ${showGiven(address)}: greenroom has no QUIC, WebRTC or other UDP transport. Give a root's TCP or WebSocket address, like 'host:4001'`,
+  )
 }
 
 function isHostAndPort(address: string): boolean {

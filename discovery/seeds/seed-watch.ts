@@ -1,48 +1,42 @@
-import { lookup } from 'node:dns/promises'
-import { multiaddr } from '@multiformats/multiaddr'
-import { jitter } from '../../node/async/backoff.ts'
-import { mapConcurrently } from '../../node/async/map-concurrently.ts'
+import { backoffMs, jitter } from '../../node/async/backoff.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import type { Network } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { Discovery } from '../shell/discovery.ts'
-import { webSocketEndpoint } from '../../node/network/transports/transport-addresses.ts'
-
-/** Addresses dialled per DNS name. @limit Internal */
-export const MAX_PLACE_ADDRESSES = 64
-/** Concurrent dials. */
-const DIALS = 4
-
-/** Resolves a DNS name. Family 0 means both IPv4 and IPv6. */
-type Resolve = (name: string, family: 0 | 4 | 6) => Promise<readonly { address: string; family: number }[]>
+import { isForeignPeer } from '../shell/foreign-peer.ts'
+import { describeSeedFailure, dialEach, identifySeed, isLocal, isNobodyThere } from './dial-seed.ts'
+import { type Resolve, resolveSeed } from './resolve-seed.ts'
 
 export interface SeedWatchOptions {
   readonly network: Pick<Network, 'dialAddress' | 'peerId'>
-  readonly discovery: Pick<Discovery, 'hint' | 'state'>
-  /** Multiaddrs without peer ids. */
-  readonly seeds: readonly string[]
+  readonly discovery: Pick<Discovery, 'hint' | 'searched' | 'state'>
+  /** A multiaddr without a peer id. */
+  readonly seed: string
   /** For tests; default the system's. */
   readonly resolve?: Resolve
 }
 
 /**
- * Periodically resolves and dials seeds that have no peer id. DNS results change, and a headless service has one
+ * Periodically resolves and dials a seed that has no peer id. DNS results change, and a headless service has one
  * address per instance. Any peer that completes the handshake knows the mesh secret.
+ *
+ * It tells discovery once that its search is over: when each address has answered or refused, or the name has none.
  */
 export class SeedWatch {
-  /** Resolves after the first round; never rejects. */
-  readonly first: Promise<void>
+  /** Why the search is not over; undefined once it is. */
+  unanswered: string | undefined = 'no answer'
   readonly #options: SeedWatchOptions
   readonly #closing = new AbortController()
   readonly #log = areaLog('discovery')
   /** The peer id last found at each address. */
   readonly #found = new Map<string, string>()
+  #rounds = 0
+  #hasWarned = false
   #timer: NodeJS.Timeout | undefined
 
   constructor(options: SeedWatchOptions) {
     this.#options = options
-    this.first = this.#round()
+    void this.#round()
   }
 
   close(): void {
@@ -51,56 +45,65 @@ export class SeedWatch {
   }
 
   async #round(): Promise<void> {
-    const { seeds: places, discovery } = this.#options
-    const found = new Set((await Promise.all(places.map((place) => this.#resolve(place)))).flat())
-    for (const address of this.#found.keys()) if (!found.has(address)) this.#found.delete(address)
-    const wanted = [...found].filter((address) => !this.#isKnown(address))
-    await mapConcurrently(wanted.toReversed(), DIALS, (address) => this.#dial(address))
+    const { state } = this.#options.discovery
+    const addresses = await this.#resolve()
+    if (addresses !== undefined) await this.#dialAll(addresses)
     if (this.#closing.signal.aborted) return
-    this.#timer = setTimeout(() => void this.#round(), jitter(discovery.state.profile.lostRetry))
+    // The first rounds come quickly, because roots that start together may be missing from the name at first.
+    const { joinRetry, lostRetry } = state.profile
+    const waitMs = backoffMs(state.joined ? this.#rounds++ : 0, joinRetry, lostRetry)
+    this.#timer = setTimeout(() => void this.#round(), jitter(waitMs))
     this.#timer.unref()
   }
 
-  /** Whether the address belongs to this root or a registered one. */
-  #isKnown(address: string): boolean {
-    const peer = this.#found.get(address)
-    if (peer === this.#options.network.peerId) return true
-    return peer !== undefined && this.#options.discovery.state.registry.get(peer) !== undefined
+  async #resolve(): Promise<string[] | undefined> {
+    const { seed, resolve } = this.#options
+    try {
+      return await resolveSeed(seed, resolve)
+    } catch (error) {
+      this.#warnOnce(`${seed} cannot be resolved: ${describeError(error)}`)
+      // A name may list only the roots that are ready, so others may be starting just as this one does.
+      if ((error as NodeJS.ErrnoException).code === 'ENOTFOUND') this.#endSearch(false)
+      return undefined
+    }
   }
 
-  async #dial(address: string): Promise<void> {
+  async #dialAll(addresses: readonly string[]): Promise<void> {
+    for (const address of this.#found.keys()) if (!addresses.includes(address)) this.#found.delete(address)
+    const { registry } = this.#options.discovery.state
+    const wanted = addresses.filter((address) => registry.get(this.#found.get(address) ?? '') === undefined)
+    const outcomes = await dialEach(wanted, async (address) => await this.#dial(address))
+    if (outcomes.every(Boolean)) this.#endSearch(true)
+  }
+
+  /** Returns whether the address has answered or refused. */
+  async #dial(address: string): Promise<boolean> {
     const { network, discovery } = this.#options
-    const { dialTimeout } = discovery.state.profile
-    const signal = LoopTimer.signal(dialTimeout, this.#closing.signal)
     try {
-      const peerId = await network.dialAddress(address, signal)
-      this.#found.set(address, peerId)
-      if (peerId !== network.peerId) discovery.hint([{ peerId, addrs: [address], eager: true }])
+      const peerId = await identifySeed(network, address, discovery.state.profile.dialTimeout, this.#closing.signal)
+      const isSelf = peerId === network.peerId
+      if (!isSelf || isLocal(address)) this.#found.set(address, peerId)
+      if (!isSelf) discovery.hint([{ peerId, addrs: [address], eager: true }])
+      return true
     } catch (error) {
-      // libp2p does not connect a node with itself. Only its message says so: the error's name has other causes too.
-      if (error instanceof Error && /dial self/i.test(error.message)) this.#found.set(address, network.peerId)
-      else this.#log.debug(`no root of the mesh answered at ${address}: ${describeError(error)}`)
+      const why = describeSeedFailure(error)
+      if (isForeignPeer(error)) this.#warnOnce(`cannot join through ${address}: ${why}`)
+      else this.#log.debug(`no root of the mesh answered at ${address}: ${why}`)
+      if (isNobodyThere(error)) return true
+      this.unanswered &&= why
+      return false
     }
   }
 
-  async #resolve(place: string): Promise<string[]> {
-    const [host, ...rest] = multiaddr(place).getComponents()
-    if (host === undefined) return []
-    // A proxy needs the name, for its certificate and to choose a site.
-    const websocket = webSocketEndpoint(place)
-    if (!host.name.startsWith('dns') || websocket?.isSecure === true) return [place]
-    const family = host.name === 'dns4' ? 4 : host.name === 'dns6' ? 6 : 0
-    try {
-      const { resolve = bySystem } = this.#options
-      const addresses = await resolve(host.value ?? '', family)
-      const suffix = multiaddr(rest).toString()
-      const found = addresses.slice(0, MAX_PLACE_ADDRESSES).map((one) => `/ip${one.family}/${one.address}${suffix}`)
-      return websocket === undefined ? found : [...found, place]
-    } catch (error) {
-      this.#log.warn(`${place} cannot be resolved: ${describeError(error)}`)
-      return []
-    }
+  #endSearch(isConclusive: boolean): void {
+    if (this.unanswered === undefined) return
+    this.unanswered = undefined
+    this.#options.discovery.searched(isConclusive)
+  }
+
+  #warnOnce(message: string): void {
+    if (this.#closing.signal.aborted) return
+    this.#log[this.#hasWarned ? 'debug' : 'warn'](message)
+    this.#hasWarned = true
   }
 }
-
-const bySystem: Resolve = async (name, family) => await lookup(name, { all: true, family })

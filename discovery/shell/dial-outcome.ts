@@ -2,6 +2,7 @@ import { isWrongPeer } from '../../node/network/security/wrong-peer.ts'
 import type { DialOutcome } from '../core/state/input.ts'
 import { isError } from '../../node/errors/is-error.ts'
 import { isRefusal } from '../../node/network/connections/dial-refusal.ts'
+import { isForeignPeer } from './foreign-peer.ts'
 
 /** Classifies a failed dial. */
 export function outcomeOf(error: unknown): Exclude<DialOutcome, 'reached'> {
@@ -11,7 +12,7 @@ export function outcomeOf(error: unknown): Exclude<DialOutcome, 'reached'> {
 /** Whether the handshake failed, perhaps over a different secret. libp2p keeps only the original error's message. */
 export function isSecretRefused(error: unknown): boolean {
   if (error instanceof AggregateError && error.errors.some(isSecretRefused)) return true
-  if (!isError(error) || isWrongPeer(error)) return false
+  if (!isError(error) || isWrongPeer(error) || isForeignPeer(error)) return false
   return error.name === 'EncryptionFailedError' || isSecretRefused(error.cause)
 }
 

@@ -56,6 +56,10 @@ export interface DiscoveryOptions {
   readonly join?: readonly PeerHint[] | undefined
   /** Further seeds, from the address book. Unlike `join`, they are seeds only at the start. */
   readonly remembered?: readonly PeerHint[] | undefined
+  /** How many searches for further seeds a root waits for. Each ends with {@link Discovery.searched}, or by the timeout. */
+  readonly searches?: number | undefined
+  /** Whether a root waits only briefly for silent seeds, unless other roots run on its machine. */
+  readonly waitsBriefly?: boolean | undefined
 }
 
 /** The actors that look-ups find. */
@@ -107,6 +111,10 @@ export interface Discovery {
   report(event: Observation): void
   /** Addresses of roots that may not be known yet. */
   hint(peers: readonly PeerHint[]): void
+  /** Ends a search for seeds, after its hints. It is not conclusive if it may have missed a root. */
+  searched(isConclusive: boolean): void
+  /** Starts a sync with a neighbour, unless one is running. */
+  pull(peerId: string): void
   /** Publishes new addresses, best first, in this actor's record and in the rendezvous. */
   moved(addresses: readonly string[]): Promise<void>
   /** Re-signs this actor's record with a proof of the new secret. */

@@ -18,6 +18,7 @@ import { createCore, type CoreState } from '../core/state/state.ts'
 import { isSecretRefused, outcomeOf } from './dial-outcome.ts'
 import { type Directory, type Discovery, type DiscoveryOptions, makeCurrent, type Observation } from './discovery.ts'
 import { followLiveness, onAbsenceTimeout } from './follow-liveness.ts'
+import { FOREIGN_PEER, isForeignPeer } from './foreign-peer.ts'
 import { Inbox, type Refusals } from './inbox.ts'
 import { isRemote } from './is-remote.ts'
 import { MeshGossip } from './mesh-gossip.ts'
@@ -49,6 +50,9 @@ export async function startDiscovery(options: DiscoveryOptions): Promise<Discove
 /** For this long after an address change, each new link makes the actor republish its record. @limit Internal */
 const RETELL_MS = 60_000
 
+/** How long a root that was given no address waits for remembered roots, or for multicast DNS. @limit Internal */
+const BRIEF_JOIN_WAIT_MS = 1_000
+
 /** Performs the core's effects with libp2p, files and the rendezvous, and feeds the results back. */
 class Shell implements Discovery {
   readonly self: Target
@@ -76,6 +80,8 @@ class Shell implements Discovery {
   readonly #inbox: Inbox
   readonly #localRoots = new LocalRoots((peerId) => this.state.registry.get(peerId) !== undefined)
   readonly #unregister: () => void
+  /** The `join` seeds that were reported as not being greenroom. */
+  readonly #foreignSeeds = new Set<string>()
   #closed = false
   #unwatch: (() => void) | undefined
   #rejoin: MeshTimer | undefined
@@ -151,7 +157,7 @@ class Shell implements Discovery {
   }
 
   async start(): Promise<void> {
-    const { network, parent, rendezvous, identity, answer, mesh, profile, join = [] } = this.#options
+    const { network, parent, rendezvous, identity, answer, mesh, profile, join = [], searches = 0 } = this.#options
     network.follow(
       (peerId) => this.state.registry.get(peerId)?.addrs,
       (peerId, giveUp) => onAbsenceTimeout(this, peerId, profile.dialTimeout, giveUp),
@@ -169,7 +175,9 @@ class Shell implements Discovery {
     this.#core.begin({
       type: 'start',
       own,
-      expectPeers: peers.length > 0,
+      expectPeers: peers.length + searches > 0,
+      searches,
+      joinWait: this.#waitsBriefly() ? BRIEF_JOIN_WAIT_MS : undefined,
       votes: this.#options.votes?.votes,
       resumed: identity.resumed,
       wallClock: Date.now(),
@@ -237,6 +245,14 @@ class Shell implements Discovery {
 
   hint(peers: readonly PeerHint[]): void {
     this.#core.feed({ type: 'peers', peers })
+  }
+
+  searched(isConclusive: boolean): void {
+    this.#core.feed({ type: 'searched', isConclusive })
+  }
+
+  pull(peerId: string): void {
+    this.#core.feed({ type: 'pull', peerId })
   }
 
   async moved(addresses: readonly string[]): Promise<void> {
@@ -332,6 +348,11 @@ class Shell implements Discovery {
     return [...seeds, ...further].filter(({ peerId }) => peerId !== id)
   }
 
+  #waitsBriefly(): boolean {
+    const { waitsBriefly = false, rendezvous } = this.#options
+    return waitsBriefly && (rendezvous?.known ?? []).every(({ peerId }) => peerId === this.self.id)
+  }
+
   /** An actor has no links right after an address change. Republishing makes peers drop their stale connections. */
   #republish(): void {
     this.#republishTimer ??= startMeshTimer(this.#options.profile.batch, () => {
@@ -395,13 +416,27 @@ class Shell implements Discovery {
 
   async #dial(peerId: string, addrs: readonly string[], within: number): Promise<void> {
     let outcome: DialOutcome = 'reached'
+    this.#noteAnswer(peerId)
     try {
       await this.#neighbours.open(peerId, addrs, within)
     } catch (error) {
       outcome = outcomeOf(error)
       this.#log.debug(`dial of ${peerId.slice(-8)} ${outcome}: ${describeError(error)}`)
       if (isSecretRefused(error)) this.report({ type: 'strange', peerId, addrs })
+      if (isForeignPeer(error)) this.#warnOfForeignSeed(peerId, addrs)
+      this.#noteAnswer(peerId)
     }
     this.#core.feed({ type: 'dialled', peerId, outcome })
+  }
+
+  /** A joining root waits longer for a seed that has completed the handshake. */
+  #noteAnswer(peerId: string): void {
+    if (!this.state.joined && this.#options.network.isConnected(peerId)) this.#core.feed({ type: 'answered', peerId })
+  }
+
+  #warnOfForeignSeed(peerId: string, addrs: readonly string[]): void {
+    if (this.#foreignSeeds.has(peerId) || !this.#options.join?.some((seed) => seed.peerId === peerId)) return
+    this.#foreignSeeds.add(peerId)
+    this.#log.warn(`cannot join through ${addrs.join(', ')}: ${FOREIGN_PEER}`)
   }
 }

@@ -68,7 +68,7 @@ export async function findSeeds({ mesh, join }: JoinTarget): Promise<MeshSeeds> 
 }
 
 /** Returns an invitation as a string, and addresses as a list of multiaddrs. */
-function readJoin(value: unknown, path: string): string | readonly string[] {
+export function readJoin(value: unknown, path: string): string | readonly string[] {
   const entries: readonly unknown[] = Array.isArray(value) ? value : [value]
   const invitation = entries.find((entry) => typeof entry === 'string' && isInvitation(entry))
   if (typeof invitation === 'string' && entries.length === 1) return invitation

@@ -3,12 +3,13 @@ import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import { isProfileName, LONGEST_PROFILE, type ProfileName } from '../../discovery/records/profile.ts'
 import { readKeptSeeds } from '../../discovery/seeds/address-book.ts'
 import { keepProfile, readKeptProfile } from '../../discovery/seeds/kept-profile.ts'
+import { resolveSeed } from '../../discovery/seeds/resolve-seed.ts'
 import { LOOK } from '../../discovery/shell/builtins.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
-import { CancelScope, currentSignal } from '../../node/scopes/cancel-scope.ts'
+import { CancelScope, currentScope, currentSignal } from '../../node/scopes/cancel-scope.ts'
 import type { FeatureHooks, ServingActor } from '../../nursery/runtime/feature.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import type { MeshSeeds } from '../joining/find-seeds.ts'
@@ -35,9 +36,8 @@ export function meshProfile(files: MeshFiles, { hints, places }: MeshSeeds): Fea
       const seeds: Seed[] = [...given, ...(await readKeptSeeds(files.addresses, files.ledger))]
       if (seeds.length === 0) return undefined
       const asking = askInBackground(actor, seeds, files.profile)
-      // A root that does not wait for remembered roots to join does not wait for their answer either.
-      const waits = given.length > 0 || Boolean(actor.options.remembered?.length)
-      const told = waits ? await waitAtMost(MESH_PROFILE_MS, asking) : undefined
+      // A root that waits only briefly for remembered roots does not wait for their answer as well.
+      const told = actor.options.waitsBriefly === true ? undefined : await waitAtMost(MESH_PROFILE_MS, asking)
       return told ?? (await readKeptProfile(files.profile)) ?? guessProfile(seeds)
     },
   }
@@ -67,12 +67,23 @@ function askInBackground(actor: ServingActor, seeds: readonly Seed[], file: stri
 
 async function askFirst(actor: ServingActor, seeds: readonly Seed[]): Promise<ProfileName | undefined> {
   let profile: ProfileName | undefined
-  const { root, failures } = await firstToAnswer(seeds, async (seed) => {
+  const askRoot = async (seed: Seed): Promise<void> => {
     const told = await askWithin(LONGEST_PROFILE.dialTimeout, async () => await askSeed(actor, seed))
     profile ??= told
+  }
+  const { root, failures } = await firstToAnswer(seeds, async (seed) => {
+    const asked = await firstToAnswer(await rootsAt(seed), askRoot)
+    if (asked.root === undefined) throw asked.failures[0]
   })
   if (root === undefined) areaLog('discovery').debug(`no root told its profile: ${describeError(failures[0])}`)
   return profile
+}
+
+/** A DNS name may lead to several roots, and the first may be this one. A look-up cannot be cancelled, only left. */
+async function rootsAt(seed: Seed): Promise<Seed[]> {
+  if (seed.peerId !== undefined) return [seed]
+  const addresses = await waitAtMost(Infinity, resolveSeed(seed.addrs[0]!), { scopes: [currentScope()] })
+  return (addresses ?? []).map((address) => ({ addrs: [address] }))
 }
 
 /** Every release serves its snapshot to members. The connection stays open for the join. */

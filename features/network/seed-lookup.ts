@@ -1,16 +1,23 @@
-import { profiles } from '../../discovery/records/profile.ts'
 import { SeedWatch } from '../../discovery/seeds/seed-watch.ts'
+import { areaLog } from '../../node/actor/log.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
-import { holdableWait } from '../../nursery/runtime/teardown.ts'
 
-/** Keeps looking for roots at the `join` addresses that have no peer id. */
-export function seedLookup(addresses: readonly string[]): FeatureHooks {
+/** Keeps looking for roots at the `join` addresses that have no peer id. Each has its own watch, so none delays another. */
+export function seedLookup(seeds: readonly string[]): FeatureHooks {
+  const watches = new Map<string, SeedWatch>()
   return {
-    async beforeJoin(runtime) {
-      const { network, discovery, options } = runtime
-      const watch = new SeedWatch({ network, discovery, seeds: addresses })
-      runtime.atEnd(() => watch.close())
-      await holdableWait(profiles[options.profile].joinWait, watch.first)
+    beforeJoin(runtime) {
+      const { network, discovery } = runtime
+      for (const seed of seeds) watches.set(seed, new SeedWatch({ network, discovery, seed }))
+      runtime.atEnd(() => {
+        for (const watch of watches.values()) watch.close()
+      })
+    },
+    afterSync({ discovery }) {
+      if (discovery.state.links.size > 0) return
+      for (const [seed, { unanswered }] of watches)
+        if (unanswered !== undefined)
+          areaLog('discovery').warn(`this root starts alone, and keeps trying to join through ${seed}: ${unanswered}`)
     },
   }
 }

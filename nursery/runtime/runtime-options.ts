@@ -60,6 +60,10 @@ export interface RuntimeOptions extends ActorSettings {
   readonly join?: readonly PeerHint[] | undefined
   /** Further seeds, from the address book. Unlike `join`, they are seeds only at the start. */
   readonly remembered?: readonly PeerHint[] | undefined
+  /** How many searches for further seeds the root waits for. */
+  readonly searches?: number | undefined
+  /** Whether it waits only briefly for silent seeds. */
+  readonly waitsBriefly?: boolean | undefined
   /** The parent of the actor's `join` span; default the caller's trace. */
   readonly trace?: string | undefined
   /** Whether this is the throwaway actor of a warm-up, which is not traced. */

@@ -12,6 +12,28 @@ import { startRoot } from './start-root.ts'
 export interface JoinedMesh extends AsyncDisposable {
   readonly actor: Actor
   /**
+   * Connects to roots that the application has found, for example in Consul. It takes what the option `join` takes: an
+   * address, a list of them, or an invitation. Both sides need the same `mesh` and secret.
+   *
+   * It resolves when this root has synced with one of them, so that look-ups find their actors. The other addresses
+   * then get 500 ms more. Unlike `join`, it dials each address once.
+   *
+   * Until it connects, a root without `join` is a mesh of its own, and grants its own claims. The two meshes then merge
+   * as after a partition. So connect before you claim.
+   *
+   * @throws InvalidArgument when an address is invalid, the invitation is for another mesh, or this mesh is private
+   * @throws GreenroomError `MESH_UNREACHABLE`, with the reason for each address, when all have failed or lead to this
+   *   root, or after 20 s; `MESH_NAME_IN_USE` when this machine founded the mesh with another secret than the
+   *   invitation's; `ONLY_A_GUEST` in a guest
+   * @throws Cancelled when the caller's scope is cancelled, or this actor has left
+   * @example
+   * ```ts
+   * await using mesh = await joinMesh({ mesh: 'studio', listen: [':4001'], profile: 'lan' })
+   * await mesh.connect('10.0.0.7:4001')
+   * ```
+   */
+  connect(join: string | readonly string[]): Promise<void>
+  /**
    * Stops the actor, after a drain if it has a `drainMs`. The process keeps running and may join again. Later calls wait
    * for the first one.
    */
@@ -58,7 +80,11 @@ export async function joinMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
     await runtime.stop('the service left the mesh')
     await left.promise
   }
-  return { actor, leave, left: left.promise, [Symbol.asyncDispose]: leave }
+  const connect = async (join: unknown): Promise<void> => {
+    const { connectMesh } = await import('../../features/joining/connect-mesh.ts')
+    await connectMesh(runtime, config.features.guest, join)
+  }
+  return { actor, connect, leave, left: left.promise, [Symbol.asyncDispose]: leave }
 }
 
 /** The stop cancels whatever served calls have left behind, such as a sleep. That must not end the service's process. */

@@ -36,7 +36,8 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
    *
    * Addresses need `mesh` and the same secret on both sides. Give at most 64 with a peer id (this root's own may be
    * among them), and at most 16 without, such as `mesh.internal:4001`. The latter are looked up repeatedly and may lead
-   * to several roots.
+   * to several roots. The start waits for a sync with one of them, until all have refused, or for 5 s of silence in the
+   * profile `lan`.
    *
    * Default `GREENROOM_JOIN`, else the stored addresses. The variable separates addresses by commas.
    *

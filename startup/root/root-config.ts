@@ -13,6 +13,7 @@ import type { NetworkSettings, privateMesh, RuntimeOptions } from '../../nursery
 import type { MeshOptions } from './mesh-options.ts'
 import { onlyAGuest } from '../../discovery/admission/stored-mesh.ts'
 import type { GuestSettings } from '../../features/guest/feature.ts'
+import type { MdnsFeatureOptions } from '../../features/network/feature.ts'
 import type { Feature, RootFacts } from '../../nursery/runtime/feature.ts'
 import { FEATURES } from '../features.ts'
 
@@ -24,7 +25,7 @@ export interface RootConfig extends JoinTarget {
       'name' | 'modules' | 'statespace' | 'metadata' | 'hasSetup' | 'drainMs' | 'sharesProcess' | 'carriers'
     >
   /** The settings of all features. */
-  readonly features: GuestSettings
+  readonly features: GuestSettings & MdnsFeatureOptions
   /** The private mesh to join if there is no `mesh`; default a new one. */
   readonly privateMesh?: ReturnType<typeof privateMesh> | undefined
   /** Without `listen`, the libp2p node picks free local addresses. */

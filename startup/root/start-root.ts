@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { joinRequestHandler } from '../../discovery/admission/join-requests.ts'
 import { type MeshFiles, openMesh } from '../../discovery/admission/mesh-files.ts'
-import type { PeerHint } from '../../discovery/core/state/input.ts'
 import { readKeptSeeds } from '../../discovery/seeds/address-book.ts'
 import { openVoteFile } from '../../discovery/shell/vote-file.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
@@ -37,8 +36,7 @@ export async function startRoot(config: RootConfig, ownsProcess = false): Promis
       network: { ...config.network, joinEndpoint: files && joinRequestHandler(files.ledger, files.invitations) },
       treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
       depth: 0,
-      join: seeds.hints,
-      remembered: files && (await rootsToAwait(config, seeds, files)),
+      ...(await seedsToAwait(config, seeds, files)),
       ownsProcess,
       files,
       votes,
@@ -50,12 +48,19 @@ export async function startRoot(config: RootConfig, ownsProcess = false): Promis
 }
 
 /**
- * The remembered roots that a root tries before it starts alone. A plain program on the founder's machine dials them
- * only in the background, so that a machine that once joined and is gone does not delay each start.
+ * What a root tries before it starts alone. One that was given no address waits only briefly, so that a machine that
+ * once joined and is gone delays each start of a plain program as little as possible.
  */
-async function rootsToAwait({ network }: RootConfig, { hints }: MeshSeeds, files: MeshFiles): Promise<PeerHint[]> {
-  if (hints.length === 0 && network.listen === undefined) return []
-  return await readKeptSeeds(files.addresses, files.ledger)
+async function seedsToAwait(
+  { network, features }: RootConfig,
+  { hints, places }: MeshSeeds,
+  files: MeshFiles | undefined,
+): Promise<Pick<RuntimeOptions, 'join' | 'remembered' | 'searches' | 'waitsBriefly'>> {
+  const remembered = files === undefined ? [] : await readKeptSeeds(files.addresses, files.ledger)
+  const expectsOthers = hints.length + places.length > 0 || (network.listen !== undefined && remembered.length > 0)
+  // Multicast DNS cannot show that nobody is there, so its search ends only by the timeout.
+  const searches = places.length + (features.mdns === true ? 1 : 0)
+  return { join: hints, remembered, searches, waitsBriefly: !expectsOthers }
 }
 
 /** Reads the secrets and bans of a named mesh from its files, or creates a private mesh. */

@@ -216,6 +216,8 @@ export async function announceActor(
     rendezvous: options.files?.rendezvous,
     join: options.join,
     remembered: options.remembered,
+    searches: options.searches,
+    waitsBriefly: options.waitsBriefly,
     onCreated: (created) => {
       for (const hook of hooks) hook.onDiscovery?.(created)
       if (options.isWarmUp !== true) teardown.add(watchElections(created))

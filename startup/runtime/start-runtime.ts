@@ -79,12 +79,16 @@ async function runStages(boot: Boot): Promise<ActorRuntime> {
     const namespaces = await loadModules(boot, local, calls)
     const withProfile = await chooseProfile(boot, local, calls)
     for (const hook of hooks) await hook.beforeAnnounce?.(network, local.metadata)
+    // A served function that looked up actors before the first sync would find none.
+    const holdsCalls = options.depth === 0 && options.hasSetup !== true
+    if (holdsCalls) calls.rpc.holdCalls()
     const discovery = await announceActor(withProfile, local, calls, namespaces, parentStream)
     const runtime = createRuntime(withProfile, local, calls, discovery)
     for (const hook of hooks) await hook.beforeJoin?.(runtime)
     activateRuntime(boot, runtime)
     await Promise.all([discovery.joined(), childEntry])
     for (const hook of hooks) await hook.afterSync?.(runtime)
+    if (holdsCalls) calls.rpc.releaseCalls()
     followAddresses(boot, runtime)
     // Most children start no actors, so they fill their pool only at their first spawn.
     if (options.startMethod === 'warm' && options.depth === 0) runtime.carriers.pool?.fill()

@@ -34,6 +34,8 @@ export type Input =
   /**
    * The first input, with this actor's signed record.
    * - `expectPeers`: wait for a first sync before any election.
+   * - `searches`: how many searches for further seeds to wait for. Each ends with `searched`, or by the timeout.
+   * - `joinWait`: how long to wait for silent seeds; default that of the profile.
    * - `votes`: the votes that an earlier process of this elector stored.
    * - `resumed`: an earlier process may have had the same peer id.
    * - `wallClock`: milliseconds since 1970, for the term offset of a new mesh.
@@ -43,6 +45,8 @@ export type Input =
       readonly type: 'start'
       readonly own: VerifiedRecord
       readonly expectPeers?: boolean
+      readonly searches?: number | undefined
+      readonly joinWait?: number | undefined
       readonly votes?: PersistedVotes | undefined
       readonly resumed?: boolean | undefined
       readonly wallClock?: number
@@ -54,6 +58,12 @@ export type Input =
   | { readonly type: 'changed' }
   /** Addresses from the rendezvous, an invitation or the parent. */
   | { readonly type: 'peers'; readonly peers: readonly PeerHint[] }
+  /** A search for seeds has ended. It is not conclusive if it may have missed a root. */
+  | { readonly type: 'searched'; readonly isConclusive: boolean }
+  /** A peer that is being dialled has completed the handshake. */
+  | { readonly type: 'answered'; readonly peerId: string }
+  /** This actor wants a neighbour's registry now. */
+  | { readonly type: 'pull'; readonly peerId: string }
   /** A discovery stream to a neighbour opened, in either direction. `isRemote`: directly to another machine. */
   | { readonly type: 'connected'; readonly peerId: string; readonly isRemote?: boolean }
   /** A neighbour subscribed to gossip. It missed everything published earlier. */

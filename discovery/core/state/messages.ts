@@ -15,6 +15,8 @@ export interface Facts {
   readonly type: 'facts'
   readonly facts: readonly Fact[]
   readonly claim: LeaderClaim | null
+  /** From a root that has not joined: its hops to a root with an open seed. False when it has joined since. */
+  readonly joining?: number | false | undefined
 }
 
 /** Asks the receiver to compare digests and pull any difference. */
@@ -81,7 +83,7 @@ export function encodeMessage(message: Message): unknown {
 function encodeBody(message: MessageBody): unknown {
   switch (message.type) {
     case 'facts':
-      return { type: message.type, facts: message.facts.map(encodeFact), claim: encodeLeaderClaim(message.claim) }
+      return { ...message, facts: message.facts.map(encodeFact), claim: encodeLeaderClaim(message.claim) }
     case 'sync':
       return { type: message.type, digest: encodeDigest(message.digest), claim: encodeLeaderClaim(message.claim) }
     case 'buckets':

@@ -157,9 +157,11 @@ const answer = v.variant('outcome', [
 ])
 const roll = v.nullable(v.list(v.text(1, MAX_NAME_CHARACTERS), MAX_ELECTORS))
 
+const joining = v.matching('a count or false', (value): value is number | false => value === false || isCount(value))
+
 const message = v.variant('type', [
   // The registry.
-  v.object({ type: v.oneOf('facts'), facts, claim }),
+  v.object({ type: v.oneOf('facts'), facts, claim, joining: v.optional(joining) }),
   v.object({ type: v.oneOf('sync'), digest, claim }),
   buckets,
   v.object({

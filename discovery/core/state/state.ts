@@ -46,6 +46,12 @@ export class NeighbourLink {
   unansweredProbes = 0
   /** Set when the neighbour sees more actors than this isolated root; `settled` once sampling is done. */
   ahead: 'unsettled' | 'settled' | undefined
+  /** Whether a sync with it has finished. */
+  isSynced = false
+  /** While it has not joined: its hops to a root with an open seed. See `swim/joining.ts`. */
+  joining: number | undefined
+  /** The same of this root, as last sent to it. */
+  toldJoining: number | undefined
 
   constructor(seed: readonly string[] | undefined, isRemote: boolean) {
     this.seed = seed
@@ -100,6 +106,8 @@ export interface Dial {
   outdated: boolean
   /** A look-up or call failed, so the root is dialled even if it is not a wanted neighbour. */
   verify: boolean
+  /** The peer has completed the handshake, although its stream is not up. */
+  answered: boolean
 }
 
 /** A root of a release that does not adapt its leases to other profiles. */
@@ -137,8 +145,12 @@ export class CoreState {
   reclaims = 0
   leaving = false
   joined = false
-  /** When a root stops waiting for its first sync. Infinity for a child. */
+  /** When a joining root stops waiting for silent seeds. Infinity for any other actor. */
   joinBy = Infinity
+  /** Whether the first seeds have been added. */
+  hasSeeds = false
+  /** The searches for further seeds that have not ended. */
+  searches = 0
   parentAddrs: readonly string[] = []
   /** How often the parent's stream has come up. */
   parentLinks = 0

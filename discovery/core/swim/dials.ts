@@ -6,7 +6,6 @@ import { dialTimeoutOf } from './overload.ts'
 import { childLinks } from '../state/outbox.ts'
 import { setTimer, clearTimer, emit, ownRecord, type Dial, type Turn } from '../state/state.ts'
 import { accuse } from './suspicion.ts'
-import { join } from './sync.ts'
 import { declareDead } from './verdict.ts'
 import { sameStrings } from '../registry/version.ts'
 import { trimLinks } from './wanted-links.ts'
@@ -26,10 +25,11 @@ export function planDials(turn: Turn): void {
   for (const { deadline, urgent } of state.dials.values()) if (deadline !== undefined && !urgent) busy++
   // Links to children do not help with joining.
   const enough = !state.joined && state.links.size - childLinks(state).length >= state.limits.joinLinks
+  const onlyJoiners = enough && state.links.values().every(({ joining }) => joining !== undefined)
   let next = Infinity
   for (const dial of state.dials.values()) {
-    // The remaining seeds wait until it is clear whether they are needed.
-    const held = enough && dial.inc === undefined
+    // The remaining seeds wait until it is clear whether they are needed. Other joiners do not replace an unknown seed.
+    const held = enough && dial.inc === undefined && !(onlyJoiners && !state.registry.hasRoot(dial.peerId))
     if (dial.deadline === undefined && now >= dial.nextAt && !held && (dial.urgent || busy < atOnce)) {
       if (!dial.urgent) busy++
       const within = dialTimeoutOf(turn)
@@ -47,7 +47,7 @@ export function planDials(turn: Turn): void {
 /** For a joining root that no seed has answered. Hosts that are switched off would hold all dials until it gives up. */
 export function dialMoreSeeds(turn: Turn): void {
   const { state } = turn
-  if (state.joined || state.links.size > 0) return
+  if (state.joined || state.links.values().some(({ joining }) => joining === undefined)) return
   const untried = [...state.dials.values()].filter(({ deadline, failures }) => deadline === undefined && failures === 0)
   if (untried.length === 0) return
   for (const dial of untried.slice(0, state.limits.dials)) dial.urgent = true
@@ -138,9 +138,6 @@ function dropSeed(turn: Turn, { peerId, addrs }: Dial, outcome: 'refused' | 'fai
   // The seed may be partitioned. Keep its addresses, or the two would never meet.
   if (outcome === 'failed') keepAddresses(turn, { peerId, addrs })
   emit(turn, { type: 'seedLost', peerId, outcome })
-  // Join alone if no seed is left.
-  const root = ownRecord(state).parent === undefined
-  if (root && !state.joined && state.dials.size === 0 && state.links.size === 0) join(turn, true)
 }
 
 export function addDial(
@@ -161,6 +158,7 @@ export function addDial(
     failures: 0,
     outdated: false,
     verify: false,
+    answered: false,
   }
   turn.state.dials.set(peerId, dial)
   return dial

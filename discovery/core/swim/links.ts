@@ -24,6 +24,7 @@ import { wantedLinks } from './wanted-links.ts'
 export function addPeers(turn: Turn, peers: readonly PeerHint[]): void {
   const { state, now } = turn
   const own = ownRecord(state)
+  state.hasSeeds = true
   for (const { peerId, addrs, eager } of peers) {
     if (peerId === own.parent) state.parentAddrs = addrs
     if (peerId === own.peerId || state.banned.has(peerId) || state.links.has(peerId) || addrs.length === 0) continue
@@ -43,6 +44,12 @@ export function addPeers(turn: Turn, peers: readonly PeerHint[]): void {
     addDial(turn, peerId, addrs, undefined, now + (first ? 0 : state.profile.dialFallback) + dialJitter(turn, eager))
   }
   planDials(turn)
+}
+
+/** A seed has completed the handshake, so it is a living member. */
+export function onAnswered({ state }: Turn, peerId: string): void {
+  const dial = state.dials.get(peerId)
+  if (dial !== undefined) dial.answered = true
 }
 
 /** A neighbour's stream is up. */

@@ -72,26 +72,6 @@ function keepOwnRecord(turn: Turn): void {
   applyChanges(turn, registry.mergeRecord(own, turn.now).changes)
 }
 
-/** Begins to wait for a first sync. */
-export function awaitJoin(turn: Turn): void {
-  setTimer(turn, 'join', turn.now + turn.state.profile.joinRetry)
-}
-
-/** Tries once more to get the first sync, or gives up waiting. */
-export function onJoinTimer(turn: Turn): void {
-  const { state, now } = turn
-  if (state.joined) return
-  if (now >= state.joinBy) {
-    state.claims.cautious = true
-    join(turn, true)
-    return
-  }
-  // A neighbour that has not answered yet may be gone.
-  for (const [peerId, pull] of state.pulls) if (!pull.answered) state.pulls.delete(peerId)
-  pullFromAnyone(turn)
-  setTimer(turn, 'join', Math.min(now + state.profile.joinRetry, Math.max(state.joinBy, now + 1)))
-}
-
 /** Marks this actor as joined: the first sync is done, or there is no peer. */
 export function join(turn: Turn, alone: boolean): void {
   if (turn.state.joined) return
@@ -136,14 +116,20 @@ export function onState(turn: Turn, from: string, message: State): void {
   if (progress === 'busy' && !state.joined) pullFromAnyone(turn, from)
   const same = !message.answer && !message.more && sameDigest(message.digest, state.registry.digest)
   if (progress !== 'done' && !same) return
+  const link = state.links.get(from)
+  if (link !== undefined) link.isSynced = true
   const own = ownRecord(state)
-  const enough = own.parent === undefined ? state.registry.hasRoot(from) : from === own.parent
-  if (enough) join(turn, false)
+  if (link?.joining !== undefined) {
+    if (!state.joined) pullFromAnyone(turn, from)
+  } else if (own.parent === undefined ? state.registry.hasRoot(from) : from === own.parent) join(turn, false)
 }
 
-/** Pulls from a random available neighbour, to spread the load of joiners. */
-function pullFromAnyone(turn: Turn, except?: string): void {
-  const partners = partnersOf(turn).filter((peerId) => peerId !== except)
+/** Pulls from a random available neighbour, to spread the load of joiners. Another joiner is asked only once. */
+export function pullFromAnyone(turn: Turn, except?: string): void {
+  const partners = partnersOf(turn).filter((peerId) => {
+    const link = turn.state.links.get(peerId)
+    return peerId !== except && !(link?.joining !== undefined && link.isSynced)
+  })
   const first = Math.floor(turn.rng() * partners.length)
   for (let index = 0; index < partners.length; index++) {
     const partner = partners[(first + index) % partners.length]
@@ -160,7 +146,7 @@ function sendDigest(turn: Turn, to: string): void {
  * A child syncs with its parent. A root syncs with all neighbours except children, which start their own syncs. This
  * includes unregistered neighbours, which may need to learn that they were declared dead.
  */
-function partnersOf({ state }: Turn): string[] {
+export function partnersOf({ state }: Turn): string[] {
   const { parent } = ownRecord(state)
   if (parent !== undefined) return state.links.has(parent) ? [parent] : []
   return [...state.links.keys()].filter((peerId) => state.registry.stored(peerId)?.record.parent === undefined)

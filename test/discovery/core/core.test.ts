@@ -94,6 +94,8 @@ describe('joining', () => {
     core.start(true)
     core.give({ type: 'connected', peerId: 'a' })
     expect(sent(core.pass(joinRetry), 'buckets')).toHaveLength(1)
+    // The seed has answered the handshake, so it gets four times as long as a silent one.
+    expect(events(core.pass(3 * joinWait))).not.toContainEqual({ type: 'joined', alone: true })
     expect(events(core.pass(joinWait))).toContainEqual({ type: 'joined', alone: true })
   })
 

@@ -184,6 +184,11 @@ export class Member {
     return (await this.#ask({ ask: 'ways', to })) as readonly Way[]
   }
 
+  /** Claims a name without waiting for its holder. Returns `held`, or the name of the error. */
+  async claim(name: string, ms?: number): Promise<string> {
+    return (await this.#ask({ ask: 'claim', name }, ms)) as string
+  }
+
   async invite(addresses?: readonly string[]): Promise<string> {
     return (await this.#ask({ ask: 'invite', ...(addresses === undefined ? {} : { addresses }) })) as string
   }

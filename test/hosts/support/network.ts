@@ -72,8 +72,8 @@ export interface Network extends Disposable {
   behind(host: Host): Host
   /** Undoes all cuts and restores all links. */
   heal(): void
-  /** Sets the DNS server for programs started on `host` from now on. */
-  askForNames(host: Host, server: Host): void
+  /** Sets the DNS server for programs started on `host` from now on, and the seconds that they wait for it; default 1. */
+  askForNames(host: Host, server: Host, seconds?: number): void
 }
 
 /** Why no network can be made here; undefined when it can. */
@@ -233,11 +233,14 @@ class Namespaces implements Network {
     for (const host of this.#unplugged) this.plug(host, 'up')
   }
 
-  askForNames(host: Host, server: Host): void {
+  askForNames(host: Host, server: Host, seconds = 1): void {
     const directory = join(CONFIGURATION, host.command.at(-1) ?? '')
     mkdirSync(directory, { recursive: true })
     // `ip netns exec` mounts this over /etc/resolv.conf.
-    writeFileSync(join(directory, 'resolv.conf'), `nameserver ${server.address}\noptions timeout:1 attempts:1\n`)
+    writeFileSync(
+      join(directory, 'resolv.conf'),
+      `nameserver ${server.address}\noptions timeout:${seconds} attempts:1\n`,
+    )
   }
 
   [Symbol.dispose](): void {

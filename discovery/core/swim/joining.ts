@@ -1,0 +1,92 @@
+import type { Facts } from '../state/messages.ts'
+import { type NeighbourLink, send, setTimer, type Turn } from '../state/state.ts'
+import { startPull } from './pull.ts'
+import { join, partnersOf, pullFromAnyone } from './sync.ts'
+
+/*
+ * Decides when a starting root stops waiting for the mesh. It joins at its first sync with a root that has joined.
+ * Without one, it goes on when no seed is open: each has refused, has been silent for `joinWait`, or is joining too.
+ *
+ * Roots that start together wait for each other's seeds, because any of those may lead to the mesh. Each tells its
+ * neighbours how many hops it is from a root with an open seed, as in distance-vector routing. When no seed is open, the
+ * distances count up to a limit within a few round trips.
+ */
+
+/** A joining root waits for the seeds of other joiners that are at most this many hops away. @limit Protocol */
+const MAX_JOINER_HOPS = 6
+/** A root waits this many times `joinWait` for a seed that has answered the handshake but has not synced. @limit Internal */
+const SLOW_SEED_WAITS = 4
+
+/** Begins to wait for a first sync, or waits on. */
+export function awaitJoin(turn: Turn): void {
+  const { state, now } = turn
+  const retryAt = now + state.profile.joinRetry
+  setTimer(turn, 'join', now < state.joinBy ? Math.min(retryAt, state.joinBy) : retryAt)
+}
+
+/** Tries once more to get the first sync, or gives up waiting. */
+export function onJoinTimer(turn: Turn): void {
+  const { state, now } = turn
+  if (state.joined) return
+  if (now >= state.joinBy + (SLOW_SEED_WAITS - 1) * state.profile.joinWait) {
+    state.claims.cautious = true
+    joinWithoutMesh(turn)
+    return
+  }
+  // A neighbour that has not answered yet may be gone.
+  for (const [peerId, pull] of state.pulls) if (!pull.answered) state.pulls.delete(peerId)
+  pullFromAnyone(turn)
+  awaitJoin(turn)
+}
+
+/** A search for seeds has ended. The seeds that it found have been added. */
+export function onSearched({ state }: Turn, isConclusive: boolean): void {
+  if (state.joined) return
+  state.searches--
+  if (!isConclusive) state.claims.cautious = true
+}
+
+/** Notes whether a neighbour is still joining, and syncs with one that has just joined. */
+export function onJoining(turn: Turn, from: string, { joining }: Facts): void {
+  const link = turn.state.links.get(from)
+  if (link === undefined || joining === undefined) return
+  link.joining = joining === false ? undefined : joining
+  if (joining !== false || turn.state.joined) return
+  link.pullAt = -Infinity
+  startPull(turn, from)
+}
+
+/** Joins if no seed is open any more, and tells the neighbours how far this root is. */
+export function reviewJoin(turn: Turn): void {
+  const { state, now } = turn
+  if (state.joinBy === Infinity) return
+  // A silent seed may belong to a mesh whose claims are held.
+  if (!state.joined && now >= state.joinBy) state.claims.cautious = true
+  const hops = state.joined ? Infinity : hopsToOpenSeed(turn)
+  if (!state.joined && hops > MAX_JOINER_HOPS) joinWithoutMesh(turn)
+  const joining = state.joined ? undefined : hops
+  for (const [peerId, link] of state.links) {
+    if (link.toldJoining === joining) continue
+    link.toldJoining = joining
+    send(turn, peerId, { type: 'facts', facts: [], claim: null, joining: joining ?? false })
+  }
+  if (state.joined) state.joinBy = Infinity
+}
+
+function joinWithoutMesh(turn: Turn): void {
+  join(turn, !turn.state.links.values().some(({ joining }) => joining !== undefined))
+}
+
+function hopsToOpenSeed(turn: Turn): number {
+  const links = partnersOf(turn).flatMap((peerId) => turn.state.links.get(peerId) ?? [])
+  if (hasOpenSeed(turn, links)) return 0
+  return 1 + Math.min(...links.map(({ joining = 0 }) => joining))
+}
+
+function hasOpenSeed({ state, now }: Turn, links: readonly NeighbourLink[]): boolean {
+  if (links.some(({ joining }) => joining === undefined)) return true
+  // The other joiners answer for the roots that they have told of.
+  const dials = [...state.dials.values()].filter(({ peerId }) => links.length === 0 || !state.registry.hasRoot(peerId))
+  if (now >= state.joinBy) return dials.some(({ answered }) => answered)
+  return !state.hasSeeds || state.searches > 0 || dials.length > 0
+}
