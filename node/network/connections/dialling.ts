@@ -200,7 +200,11 @@ export class Dialling {
       return await this.#connect(peer, latest(), true, signal)
     } catch (error) {
       if (signal?.aborted === true || error instanceof NoRoute || !this.liveness.isAlive(peer)) throw error
-      const again = async (): Promise<Connection> => await this.#redial(peer, latest, () => this.#open(peer), error)
+      const again = async (): Promise<Connection> => {
+        const dialling = this.#redial(peer, latest, () => this.#open(peer), error)
+        // The first dial may have looked like that of a busy peer, and so have had no fallback.
+        return await dialling.catch(async () => await this.#withFallback(peer, dialling, true))
+      }
       const redial = this.#redials.get(peer) ?? outsideScopes(again).finally(() => this.#redials.delete(peer))
       this.#redials.set(peer, redial)
       return await abandonable(redial, signal)
@@ -263,10 +267,14 @@ export class Dialling {
     const open = this.#open(peer)
     if (open !== undefined) return open
     const dial = async (): Promise<Connection> =>
-      await this.#fallback(peer, this.#dialLocalFirst(peer, this.#filter(peer, addresses), signal), isCall)
+      await this.#withFallback(peer, this.#dialLocalFirst(peer, this.#filter(peer, addresses), signal), isCall)
     const dialled = await abandonable(outsideScopes(dial), signal)
     // The peer may have dialled at the same moment.
     return this.#open(peer) ?? dialled
+  }
+
+  async #withFallback(peer: string, dial: Promise<Connection>, isCall: boolean): Promise<Connection> {
+    return await (this.#blocked.has(peer) ? dial : this.#fallback(peer, dial, isCall))
   }
 
   #open(peer: string): Connection | undefined {

@@ -116,7 +116,7 @@ export class Routes implements RelayHistory {
     dial.then(
       () => resolve(false),
       // Only an accepted dial is still waited for at its timeout. Its peer is busy, and would be so through a relay.
-      () => resolve(performance.now() - start < DIAL_TIMEOUT_MS / 2),
+      (error: unknown) => resolve(isRefusal(error) || performance.now() - start < DIAL_TIMEOUT_MS / 2),
     )
     return await promise.finally(() => timer.stop())
   }
