@@ -15,6 +15,7 @@ import {
   type SingletonRun,
   sleep,
 } from '../../../index.ts'
+import { redirectLogs } from '../../../node/actor/log.ts'
 import { cutOff, eventually, fakeClock, openTestMesh } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -104,6 +105,19 @@ describe('singleton', () => {
     expect(log).toEqual(['a begins', 'a ends', 'b begins', 'b ends', 'a begins'])
     const orders = runs.map(({ token }) => token.order)
     expect(orders).toEqual([...new Set(orders)].toSorted())
+  })
+
+  test('warns once while the mesh has no arbiter, and runs when it has one', async () => {
+    const lines: string[] = []
+    using _logs = { [Symbol.dispose]: redirectLogs((line) => lines.push(line)) }
+    using clock = fakeClock({ mesh: true })
+    await using mesh = await openTestMesh({ mesh: 'headless', arbiter: { quorum: ['host'] } })
+    const running = mesh.act(nameRunner)
+    await clock.advance(35_000)
+    expect(lines.filter((line) => line.includes("'job' waits"))).toEqual([expect.stringContaining('has no arbiter')])
+    await mesh.startActor('host')
+    await advanceUntil(clock, 'it has run', running)
+    expect(await running).toBe('test')
   })
 
   test('runs through a drain, and moves when its actor stops', async () => {
