@@ -68,15 +68,18 @@ for (const [id, Class] of OWN_CLASSES) add(Class, id)
  * A module that is loaded twice has two copies of its classes, and `instanceof` works across them. Classes count as
  * copies if they share an explicit id or, without one, have the same name, ancestors and source text.
  *
+ * Give an id in code that is bundled or minified, as by Next.js. A minified name is refused, because it can stand for
+ * another class in another chunk or build. A name of one or two characters always counts as minified.
+ *
  * @param Class an Error subclass; at most 1,000 can be registered, including copies
  * @param id a unique id of 1 to 256 characters, such as `shop/SoldOut`; default the class name
- * @throws InvalidArgument when the class does not extend Error, has neither id nor name, or its id is taken
+ * @throws InvalidArgument when the class does not extend Error, has no id and no lasting name, or its id is taken
  * @example
  * ```ts
  * class SoldOut extends Error {
  *   seats = 0
  * }
- * registerError(SoldOut)
+ * registerError(SoldOut, 'shop/SoldOut')
  * ```
  */
 export function registerError(Class: ErrorClass, id?: string): void {
@@ -88,6 +91,11 @@ export function registerError(Class: ErrorClass, id?: string): void {
     throw new InvalidArgument(`${Class.name} cannot be registered as '${id}': it is known as '${registered}' already`)
   const wanted = id ?? Class.name
   if (wanted === '') throw new InvalidArgument('registerError takes a class with a name, this one has none: give an id')
+  if (id === undefined && isRenamed(Class))
+    throw new InvalidArgument(
+      `the error class ${wanted} seems to be renamed by a bundler, and may get another name in the next build: ` +
+        "give it an id, as in registerError(SoldOut, 'shop/SoldOut')",
+    )
   if (typeof wanted !== 'string' || wanted.length > MAX_CLASS_ID)
     throw new InvalidArgument(`the id of an error class must be a string of 1 to ${MAX_CLASS_ID} characters`)
   if (builtIn(wanted) !== undefined || wanted.startsWith(OWN))
@@ -141,6 +149,12 @@ function isInstance(this: ErrorClass, value: unknown): boolean {
   for (let above = Object.getPrototypeOf(value); above !== null; above = Object.getPrototypeOf(above))
     if (ids.get(above) === id) return true
   return false
+}
+
+/** A minifier needs three characters only in a large bundle. A bundler adds `$1` to the second of two equal names. */
+function isRenamed(Class: ErrorClass): boolean {
+  const hasMinifiedText = /^[^{]*\S\{/.test(Function.prototype.toString.call(Class))
+  return Class.name.length <= (hasMinifiedText ? 3 : 2) || /\$\d+$/.test(Class.name)
 }
 
 function isCopy(one: ErrorClass, other: ErrorClass): boolean {

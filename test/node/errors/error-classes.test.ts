@@ -60,6 +60,26 @@ test('two classes with the same name need explicit ids', () => {
   expect(new third()).not.toBeInstanceOf(first)
 })
 
+test.each([
+  'class f extends Error{}',
+  'class Ft extends Error {}',
+  'class Aee extends Error{}',
+  'class Busy$1 extends Error {}',
+])('a class that a bundler has renamed needs an id, which keeps it apart: %s', (source) => {
+  const [One, Other] = [1, 2].map(() => runInNewContext(`(${source})`, { Error }) as typeof Error)
+  expect(() => registerError(One!)).toThrow(/give it an id, as in registerError/)
+  expect(errorClass(One!.name)).toBeUndefined()
+  registerError(One!, `one/${source}`)
+  registerError(Other!, `other/${source}`)
+  expect(new One!()).not.toBeInstanceOf(Other)
+})
+
+test.each(['class Bad extends Error {}', 'class Kept extends Error{}'])('a written name needs no id: %s', (source) => {
+  const Class = runInNewContext(`(${source})`, { Error }) as typeof Error
+  registerError(Class)
+  expect(errorClass(Class.name)).toBe(Class)
+})
+
 test('a class has one id', () => {
   class Once extends Error {}
   registerError(Once, 'one/Once')
@@ -177,7 +197,7 @@ test.each(['', 'x'.repeat(MAX_CLASS_ID + 1), 7])('the id %j is refused', (id) =>
 
 test('registering more than MAX_ERROR_CLASSES throws', () => {
   const register = (): void => {
-    for (let i = 0; i <= MAX_ERROR_CLASSES; i++) registerError({ [`E${i}`]: class extends Error {} }[`E${i}`]!)
+    for (let i = 0; i <= MAX_ERROR_CLASSES; i++) registerError({ [`Error${i}`]: class extends Error {} }[`Error${i}`]!)
   }
   expect(register).toThrow(`more than ${MAX_ERROR_CLASSES} error classes are registered`)
 })
