@@ -43,6 +43,8 @@ export interface StoreSchema extends AsyncDisposable {
   standby?(): Promise<EntityStats['standby']>
   /** What applications' transactions have inserted. Only PostgreSQL lets them. */
   inbox?(storeId: string): Promise<StoredInbox>
+  /** Takes the functions that run with their owner's rights away from PUBLIC. Returns a warning if it may not. */
+  closeFunctions?(): Promise<string[]>
   /** What is wrong with the connection, each with its cure. They have been logged. */
   connectionWarnings(): readonly string[]
 }

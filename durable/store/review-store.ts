@@ -11,17 +11,18 @@ const MESH_MEMORY_MS = 7 * 24 * HOUR_MS
 const MESHES_SINCE = 2
 
 /**
- * Applies compatible migrations, and records that a mesh uses the store. Returns warnings, each with its cure.
+ * Applies compatible migrations, closes the store's functions, and records that a mesh uses the store. Returns warnings, each with its cure.
  *
  * @param mesh undefined for a private mesh, which has another name in each run
  * @throws StoreFailed
  */
 export async function reviewStore(schema: StoreSchema, mesh: string | undefined): Promise<string[]> {
   const ofMigrations = await tryMigrations(schema)
+  const ofFunctions = (await schema.closeFunctions?.()) ?? []
   const others = await otherMeshes(schema, mesh)
   if (mesh !== undefined) await recordUse(schema, mesh)
   const ofMeshes = others.length === 0 ? [] : [describeSharing(schema, others)]
-  return [...schema.connectionWarnings(), ...placeWarnings(schema), ...ofMigrations, ...ofMeshes]
+  return [...schema.connectionWarnings(), ...placeWarnings(schema), ...ofMigrations, ...ofFunctions, ...ofMeshes]
 }
 
 /** What is wrong with the schema that the store is in. */

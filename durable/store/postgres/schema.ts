@@ -1,4 +1,6 @@
 // Finds, creates and migrates the schema that holds a store in PostgreSQL.
+import { areaLog } from '../../../node/actor/log.ts'
+import { describeError } from '../../../node/errors/errors.ts'
 import type { EntityStats } from '../../../telemetry/entity-stats.ts'
 import type { StoredInbox } from '../inbox.ts'
 import { type Migration, recordedSql, type StoreSchema } from '../migrations.ts'
@@ -125,6 +127,20 @@ export class PostgresSchema implements StoreSchema {
     return row!.standby
   }
 
+  /** A restore with `--no-acl` gives every role the right to run them, as for any new function. */
+  async closeFunctions(): Promise<string[]> {
+    const open = await this.#openFunctions()
+    if (open === '') return []
+    const revoke = `revoke all on function ${open} from public`
+    // The next look decides: without the right, a revoke does nothing, and one of two at once fails.
+    await this.pool.query(revoke).catch((error: unknown) => areaLog('store').debug(describeError(error)))
+    const problem = `every role with the schema of the store ${this.location} could read its states and steer its runs through ${open}`
+    const grant = 'grant execute on them to the roles that need them'
+    if ((await this.#openFunctions()) !== '') return [`${problem}: have their owner run '${revoke}', and ${grant}`]
+    areaLog('store').warn(`${problem}, as after a restore with --no-acl. They are now closed: ${grant}`)
+    return []
+  }
+
   connectionWarnings(): readonly string[] {
     return this.pool.warnings()
   }
@@ -144,6 +160,16 @@ end $$;`
     const sql = recordedSql(pending, meta)
     if (applied === 0) return `${lock}\n\n${sql}\nupdate ${meta} set created_at_migration = migration;`
     return `${lock}\nset local lock_timeout = ${MIGRATION_LOCK_MS};\n${check}\n\n${sql}`
+  }
+
+  /** The functions for applications that PUBLIC may run, as a list for SQL. The others have their caller's rights. */
+  async #openFunctions(): Promise<string> {
+    const rows = await this.pool.query<{ name: string }>(
+      `select proname "name" from pg_proc where pronamespace = to_regnamespace($1) and prosecdef
+      and proname in ('start', 'request', 'once') and has_function_privilege('public', oid, 'execute') order by 1`,
+      [this.name],
+    )
+    return rows.map(({ name }) => `${this.name}.${name}`).join(', ')
   }
 
   async #readMeta<Value>(expression: string): Promise<Value> {
