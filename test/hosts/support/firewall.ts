@@ -28,6 +28,21 @@ export function openOnly(host: Host, port: number): void {
   if (status !== 0) throw new Error(`nft on host ${host.number}: ${stderr.trim()}`)
 }
 
+/** Blocks all inbound TCP connections from other hosts. */
+export function closePorts(host: Host, verdict: Verdict): void {
+  const { status, stderr } = nft(
+    host,
+    `table inet greenroom {
+      chain input {
+        type filter hook input priority 0
+        ct state established,related accept
+        iifname eth0 meta l4proto tcp ${verdict}
+      }
+    }\n`,
+  )
+  if (status !== 0) throw new Error(`nft on host ${host.number}: ${stderr.trim()}`)
+}
+
 /** The local and remote port of each TCP connection to another host. */
 export function openPorts(host: Host, exceptPid?: number): [near: string, far: string][] {
   const [ip = '', ...inHost] = host.command

@@ -33,13 +33,18 @@ export async function reportClaim(claim: Claim, holder: string, ms = Infinity): 
   }
 }
 
-/** Prints reports until the work is cancelled. Each waits for a timer, because a resumed root's cancel does too. */
-export async function reportWork(office: { token: FencingToken; signal: AbortSignal }, holder: string): Promise<void> {
-  for (;;) {
-    const at = monotonic()
+/** Prints reports until the work is cancelled, or for `ms`. Each waits for a timer, because a resumed root's cancel does too. */
+export async function reportWork(
+  office: { token: FencingToken; signal: AbortSignal },
+  holder: string,
+  name = ARBITER_WORK,
+  ms = Infinity,
+): Promise<void> {
+  const end = monotonic() + ms
+  for (let at = monotonic(); at < end; at = monotonic()) {
     await delay(SAMPLE_MS)
     if (office.signal.aborted) return
-    print({ type: 'held', name: ARBITER_WORK, holder, token: office.token.order, at })
+    print({ type: 'held', name, holder, token: office.token.order, at })
   }
 }
 
