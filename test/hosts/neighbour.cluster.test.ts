@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { startMachines } from './support/machines.ts'
 import { expectCalls, expectRoute, joinWithChild } from './support/neighbours.ts'
@@ -20,6 +21,7 @@ describe.skipIf(reason !== undefined)(`a shared neighbour${reason === undefined 
     const b = await joinWithChild(machines, two, hub, { name: 'b' })
     await expectCalls(a, 'a', 'b')
     await expectCalls(b, 'b', 'a')
+    await eventually('each pair has one circuit', async () => (await a.call('a', 'circuitsOf', 'up1')) === 4, 10_000)
     await expectRoute(a, 'a', 'b', 'up1')
     await expectRoute(a, 'a-child', 'b-child', 'up1')
     expect(await machines.greenroom(one, 'doctor', ...mesh)).toMatch(/b \(\w+\) reaches a \(\w+\).* through up1/)

@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { oldestAndNewest, releasedBuild, releasesSince } from '../support/released.ts'
 import { block, openOnly, translate } from './support/firewall.ts'
 import { startMachines } from './support/machines.ts'
@@ -14,7 +15,7 @@ const listen = [':4001']
 
 describe.skipIf(reason !== undefined)(
   `a shared neighbour${reason === undefined ? '' : `: ${reason}`}`,
-  { timeout: 240_000 },
+  { timeout: deadline(240_000) },
   () => {
     expectNothingLeft()
 
@@ -44,6 +45,22 @@ describe.skipIf(reason !== undefined)(
         expect([await a.call('a', 'verdicts'), await b.call('b', 'verdicts')]).toEqual([0, 0])
       },
     )
+
+    test('closes the idle circuits of children, and opens them again', async () => {
+      using machines = startMachines(3)
+      const [hub, one, two] = machines.hosts as [Host, Host, Host]
+      machines.network.split([one], [two])
+      await startUp(machines, hub)
+      const a = await joinWithChild(machines, one, hub, { name: 'a' })
+      await joinWithChild(machines, two, hub, { name: 'b' })
+      await expectCalls(a, 'a', 'b')
+      await eventually(
+        "only the roots' link is left",
+        async () => (await a.call('a', 'circuitsOf', 'up1')) === 1,
+        60_000,
+      )
+      await expectCalls(a, 'a', 'b')
+    })
 
     test('may itself have no port', async () => {
       using machines = startMachines(3)

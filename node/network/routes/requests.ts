@@ -5,7 +5,7 @@ import type { Refusal } from './no-route.ts'
 import { ROUTE_PROTOCOL, type RoutePlan } from './route-map.ts'
 
 /** Bytes in a request about a route, or in its answer. @limit Protocol */
-export const MAX_ROUTE_BYTES = 64 * 1024
+const MAX_ROUTE_BYTES = 64 * 1024
 
 const VERBS = [
   // To a root: which relays may lead to the peer?
@@ -19,7 +19,7 @@ const VERBS = [
   // From that root: dial the peer.
   'dial',
 ] as const
-export type Verb = (typeof VERBS)[number]
+type Verb = (typeof VERBS)[number]
 
 export interface Request {
   readonly verb: Verb

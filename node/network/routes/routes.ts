@@ -17,7 +17,7 @@ import { NoRoute } from './no-route.ts'
 import { type RelayHistory, ROUTE_PROTOCOL, type RouteMap } from './route-map.ts'
 
 /** How long a dial may go unanswered before a relay is tried beside it. @limit Connections */
-export const RELAY_AFTER_MS = 500
+const RELAY_AFTER_MS = 500
 /** For this long, the result of a failed search stands for further ones. @limit Internal */
 const NO_ROUTE_MS = 1_000
 /** Peers of which an actor remembers the last route. @limit Internal */
