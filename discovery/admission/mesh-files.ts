@@ -46,6 +46,8 @@ export interface MeshFiles {
   readonly addresses: string
   /** The file of the profile that those roots last told. */
   readonly profile: string
+  /** The file of the highest term offset that this machine has seen. */
+  readonly termOffset: string
   /** Stores the identity of an actor name from one start to the next. */
   keyFor(name: string): KeyStore
   /** Adds to the ledger what other programs of this machine have saved, then saves it and the secret. */
@@ -166,6 +168,7 @@ async function openDurable(
     invitations,
     addresses: paths.addresses,
     profile: join(kept, 'profile'),
+    termOffset: join(kept, 'term-offset'),
     keyFor: (name) => {
       const store = keyStore(kept, name)
       const storeInRuntime = async (key: Uint8Array): Promise<Uint8Array> =>
@@ -201,6 +204,7 @@ async function openTransient({ mesh, runtime }: MeshPaths, secret: Uint8Array, r
     invitations: new InvitationIssuer(mesh, () => ledger.newest, runtime),
     addresses: join(runtime, 'addresses.json'),
     profile: join(runtime, 'profile'),
+    termOffset: join(runtime, 'term-offset'),
     keyFor: (name) => keyStore(keys, name),
     save: () => saveInRuntime(runtime, ledger),
     readSecrets: async () => ((await readRuntimeLedger(runtime, mesh)) ?? ledger).secrets,

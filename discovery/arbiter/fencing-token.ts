@@ -5,7 +5,7 @@ import { type Fence, publicTerm } from '../core/state/token.ts'
  * token that it has seen and rejects lower ones (Kleppmann, "How to do distributed locking", 2016).
  *
  * Tokens also rise when all roots have restarted, because a new mesh starts its terms at the time of its first
- * election. That fails if the clock is then behind the previous mesh's start, unless declared electors kept their files.
+ * election. If the clock was set back, that needs the files of a machine that was in the previous mesh.
  */
 export interface FencingToken {
   /** The term of the arbiter that granted it. Store it as a 64-bit integer. */

@@ -50,6 +50,8 @@ export interface DiscoveryOptions {
   readonly quorum?: readonly string[] | number | undefined
   /** This root's vote file, in a declared electorate. */
   readonly votes?: VoteFile | undefined
+  /** The highest term offset that this root's machine has seen. */
+  readonly keptOffset?: number | undefined
   /** Called before discovery starts. */
   readonly onCreated?: (discovery: Discovery) => void
   /** Seed roots, which may include this actor. */

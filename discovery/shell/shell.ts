@@ -15,6 +15,7 @@ import type { DialOutcome, PeerHint } from '../core/state/input.ts'
 import { encodeMessage } from '../core/state/messages.ts'
 import { declareQuorum, type PersistedVotes } from '../core/state/quorum.ts'
 import { createCore, type CoreState } from '../core/state/state.ts'
+import { clockAfter } from '../core/state/term-offset.ts'
 import { isSecretRefused, outcomeOf } from './dial-outcome.ts'
 import { type Directory, type Discovery, type DiscoveryOptions, makeCurrent, type Observation } from './discovery.ts'
 import { followLiveness, onAbsenceTimeout } from './follow-liveness.ts'
@@ -180,7 +181,7 @@ class Shell implements Discovery {
       joinWait: this.#waitsBriefly() ? BRIEF_JOIN_WAIT_MS : undefined,
       votes: this.#options.votes?.votes,
       resumed: identity.resumed,
-      wallClock: Date.now(),
+      wallClock: clockAfter(this.#options.keptOffset ?? 0, Date.now()),
       answer: answer && readInitialSync(answer, mesh, profile.batch),
     })
     this.#core.feed({ type: 'peers', peers })

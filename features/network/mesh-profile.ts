@@ -2,7 +2,7 @@
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import { isProfileName, LONGEST_PROFILE, type ProfileName } from '../../discovery/records/profile.ts'
 import { readKeptSeeds } from '../../discovery/seeds/address-book.ts'
-import { keepProfile, readKeptProfile } from '../../discovery/seeds/kept-profile.ts'
+import { keepProfile, readKeptProfile } from '../../discovery/seeds/kept-values.ts'
 import { resolveSeed } from '../../discovery/seeds/resolve-seed.ts'
 import { LOOK } from '../../discovery/shell/builtins.ts'
 import { areaLog } from '../../node/actor/log.ts'

@@ -1,7 +1,9 @@
 import { type Access, LedgerKeeper } from '../../discovery/admission/ledger-keeper.ts'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import { AddressBook } from '../../discovery/seeds/address-book.ts'
+import { keepOffset } from '../../discovery/seeds/kept-values.ts'
 import { redialKnownRoots } from '../../discovery/seeds/redial-known-roots.ts'
+import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 
 /** Keeps the stored ledger (secrets and bans) and the address book of a named mesh up to date, and redials the book's roots. */
@@ -10,6 +12,7 @@ export function namedMesh(files: MeshFiles): FeatureHooks {
     async beforeJoin(runtime) {
       const { network, self, scope, discovery } = runtime
       const { identity, secrets } = runtime.options
+      runtime.atEnd(keepTermOffset(discovery, files.termOffset))
       const onChange = (access: Access): void => runtime.shareAccess(access)
       const keeper = await LedgerKeeper.start({ network, identity, self, scope, secrets, discovery, files, onChange })
       runtime.atEnd(() => keeper.close())
@@ -17,5 +20,23 @@ export function namedMesh(files: MeshFiles): FeatureHooks {
       runtime.atEnd(() => book.close())
       runtime.atEnd(redialKnownRoots({ network, discovery, book }))
     },
+  }
+}
+
+/** Saves each higher term offset, so that fencing tokens outlast a clock that is set back. Returns a stop function. */
+function keepTermOffset(discovery: Discovery, path: string): () => Promise<void> {
+  let kept = 0
+  let saved = Promise.resolve()
+  const save = (): void => {
+    const { offset } = discovery.state.election
+    if (offset <= kept) return
+    kept = offset
+    saved = saved.then(async () => await keepOffset(path, offset))
+  }
+  save()
+  const unlisten = discovery.onEvent(save)
+  return async () => {
+    unlisten()
+    await saved
   }
 }

@@ -1,4 +1,5 @@
 import { profiles } from '../../discovery/records/profile.ts'
+import { readKeptOffset } from '../../discovery/seeds/kept-values.ts'
 import { followRootRelay } from '../../discovery/seeds/root-relay.ts'
 import { watchAddresses } from '../../discovery/seeds/watch-addresses.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
@@ -213,6 +214,7 @@ export async function announceActor(
     secret: options.files && (() => secrets.newest),
     quorum: options.quorum,
     votes: options.votes,
+    keptOffset: options.files && (await readKeptOffset(options.files.termOffset)),
     rendezvous: options.files?.rendezvous,
     join: options.join,
     remembered: options.remembered,

@@ -1,6 +1,6 @@
 import { readMesh } from '../../../discovery/admission/mesh-files.ts'
 import { isProfileName } from '../../../discovery/records/profile.ts'
-import { keepProfile } from '../../../discovery/seeds/kept-profile.ts'
+import { keepProfile } from '../../../discovery/seeds/kept-values.ts'
 import { failAfter, observeMesh } from '../../../index.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { describeError } from '../../../node/errors/errors.ts'

@@ -14,6 +14,14 @@ import type { Message } from './messages.ts'
 const MIN_TERM_OFFSET = 2 ** 40
 export const MAX_TERM_OFFSET = 2 ** 48
 
+/** The elections that an earlier mesh is taken to have had, if the clock is behind its start. */
+const MAX_EARLIER_TERMS = 100_000
+
+/** The wall clock, unless that was set back since an earlier mesh with this offset began. */
+export function clockAfter(keptOffset: number, wallClock: number): number {
+  return wallClock > keptOffset ? wallClock : keptOffset + MAX_EARLIER_TERMS
+}
+
 /** Takes the offset from the clock, if this root knows of no earlier election. */
 export function chooseTermOffset(election: Election, now: number): void {
   if (election.term > 0 || election.offset > 0 || election.wallClockAhead === undefined) return

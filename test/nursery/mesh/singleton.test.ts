@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import {
   Cancelled,
   claim,
@@ -41,6 +41,17 @@ function loggedWork(log: string[], runs: SingletonRun[] = []): (run: SingletonRu
 }
 
 describe('singleton', () => {
+  test('gets a higher token after each restart, also while the clock is a year behind', async () => {
+    const tokenOfNewMesh = async (): Promise<string> =>
+      await run(async () => await singleton('job', ({ token }) => token.order), { mesh: 'set-back' })
+    const tokens = [await tokenOfNewMesh(), await tokenOfNewMesh()]
+    const now = Date.now.bind(Date)
+    using _clock = vi.spyOn(Date, 'now').mockImplementation(() => now() - 365 * 86_400_000)
+    tokens.push(await tokenOfNewMesh(), await tokenOfNewMesh())
+    const terms = tokens.map((order) => Number(order.split('.')[0]))
+    expect([...new Set(terms)].toSorted((a, b) => a - b)).toEqual(terms)
+  })
+
   test('returns the result or throws the error of its work, and frees the name', async () => {
     await run(async () => {
       const ended = await singleton('job', (one) => one)
