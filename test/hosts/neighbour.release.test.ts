@@ -54,10 +54,11 @@ describe.skipIf(reason !== undefined)(
       const a = await joinWithChild(machines, one, hub, { name: 'a' })
       await joinWithChild(machines, two, hub, { name: 'b' })
       await expectCalls(a, 'a', 'b')
+      // The attempts at hole punching use a circuit for its first minute.
       await eventually(
         "only the roots' link is left",
         async () => (await a.call('a', 'circuitsOf', 'up1')) === 1,
-        60_000,
+        120_000,
       )
       await expectCalls(a, 'a', 'b')
     })

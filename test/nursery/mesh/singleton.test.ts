@@ -42,13 +42,12 @@ function loggedWork(log: string[], runs: SingletonRun[] = []): (run: SingletonRu
 
 describe('singleton', () => {
   test('gets a higher token after each restart, also while the clock is a year behind', async () => {
-    const tokenOfNewMesh = async (): Promise<string> =>
-      await run(async () => await singleton('job', ({ token }) => token.order), { mesh: 'set-back' })
-    const tokens = [await tokenOfNewMesh(), await tokenOfNewMesh()]
+    const tokenOfNewMesh = async (): Promise<number> =>
+      await run(async () => await singleton('job', ({ token }) => token.term), { mesh: 'set-back' })
+    const terms = [await tokenOfNewMesh(), await tokenOfNewMesh()]
     const now = Date.now.bind(Date)
     using _clock = vi.spyOn(Date, 'now').mockImplementation(() => now() - 365 * 86_400_000)
-    tokens.push(await tokenOfNewMesh(), await tokenOfNewMesh())
-    const terms = tokens.map((order) => Number(order.split('.')[0]))
+    terms.push(await tokenOfNewMesh(), await tokenOfNewMesh())
     expect([...new Set(terms)].toSorted((a, b) => a - b)).toEqual(terms)
   })
 
