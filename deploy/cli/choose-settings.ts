@@ -1,5 +1,4 @@
 import { isAbsolute, posix, relative, resolve } from 'node:path'
-import { domainToASCII } from 'node:url'
 import { badOption } from '../../cli/kit/command-error.ts'
 import { visible } from '../../cli/kit/output/text.ts'
 import { METADATA_OPTIONS } from '../../discovery/records/metadata.ts'
@@ -8,7 +7,7 @@ import { unquote } from '../../node/input/unquote.ts'
 import { MIN_MEMORY_MB } from '../../nursery/process/limits.ts'
 import { outermost } from '../../features/code/copies/copy-spec.ts'
 import type { Release, Settings } from '../records/deployment.ts'
-import { isDomain, MAX_DOMAINS } from '../records/domains.ts'
+import { MAX_DOMAINS, toDomain } from '../records/domains.ts'
 import { isInnerPath, MAX_INSTANCES, MAX_PERSISTED } from '../records/shapes.ts'
 import { DEPLOYED_DRAIN_MS, scaled } from '../waits.ts'
 import type { DeployOptions } from './declare.ts'
@@ -89,12 +88,11 @@ function readDomains(given: readonly string[]): string[] {
   return domains
 }
 
-/** Accepts capitals, other alphabets, a final dot, and an address as a browser shows it. */
+/** Also accepts an address as a browser shows it. */
 function readDomain(text: string): string {
-  const name = text.replace(/^https?:\/\//i, '').replace(/\.?\/?$/, '')
-  // domainToASCII would cut off a path.
-  const domain = /[/\\?#]/.test(name) ? '' : domainToASCII(name)
-  if (isDomain(domain)) return domain
+  const name = text.replace(/^https?:\/\//i, '').replace(/\/$/, '')
+  const domain = toDomain(name)
+  if (domain !== undefined) return domain
   const lack = name.startsWith('*') ? 'and no wildcard, so list each name' : 'without a port or a path'
   throw badOption(`--domain takes a name such as shop.example.com, ${lack}: got '${visible(text)}'`)
 }

@@ -36,6 +36,7 @@ const REMEDIES = new Map(
       "take the option 'admin' out of the Caddyfile and restart Caddy, or give the proxy its address with --admin",
     SITE_REFUSED: "take that name out of the proxy's Caddyfile, or deploy with another --domain",
     DIRECTIVES_REFUSED: "correct the domain's file in the folder 'greenroom' beside the proxy's Caddyfile",
+    DIRECTIVES_UNUSED: 'name each file DOMAIN.caddy, for one deployed domain, or move it out of that folder',
     CADDY_REFUSED: "correct the proxy's Caddyfile; until then, its sites do not follow their hosts",
     NO_UPSTREAM: 'let the deployment listen on an address that the proxy can reach',
   } satisfies Record<Code, string>),
@@ -80,6 +81,7 @@ function stateOf(domain: string, proxy: string | null, served: boolean | null, f
 export function describeDomain({ url, proxy, served, code, problem }: DomainState): string {
   const by = proxy === null ? '' : ` by the proxy on ${proxy}`
   if (code === null) return `${url} is served${by}`
+  if (code === 'DIRECTIVES_UNUSED' && served === true) return `${url} is served${by}, but ${problem} (${code})`
   if (served === true) return `${url} is served${by} with its earlier settings (${code}): ${problem}`
   return `${url} ${served === false ? 'is not' : 'may not be'} served${by} (${code}): ${problem}`
 }

@@ -138,10 +138,11 @@ class Follower implements AsyncDisposable {
   }
 }
 
-function describeFaults({ sites, faults, outage }: Serving): string[] {
+function describeFaults({ sites, faults, outage, unused }: Serving): string[] {
   if (outage !== undefined) return [outage.why]
-  return Array.from(faults, ([domain, { why }]) => {
+  const texts = Array.from(faults, ([domain, { why }]) => {
     const isServed = sites.some((site) => site.domain === domain)
     return `${domain} ${isServed ? 'keeps its earlier settings' : 'is left out'}: ${why}`
   })
+  return unused === undefined ? texts : [...texts, unused.why]
 }

@@ -20,8 +20,9 @@ export async function proxy(options: DeployOptions['proxy']): Promise<number> {
       isComplete = false
       output.note(visible(text))
     })
-    const { sites, faults } = await withDirectives(wanted, DEFAULT_CADDYFILE)
+    const { sites, faults, unused } = await withDirectives(wanted, DEFAULT_CADDYFILE)
     for (const [domain, { why }] of faults) output.note(visible(`${domain} is left out: ${why}`))
+    if (unused !== undefined) output.note(visible(unused.why))
     await (output.json ? output.document(sites) : output.line(caddyfileOf(sites).trimEnd()))
     if (wanted.length === 0) output.note("no deployment has a domain: 'greenroom deploy --domain <name>' gives it one")
     return isComplete && faults.size === 0 ? EXIT.done : EXIT.failed

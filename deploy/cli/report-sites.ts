@@ -55,7 +55,7 @@ export async function reportSites(mesh: MeshAccess, id: string, update: Update):
 function reportOn(domain: string, deployment: string, { wanted, omissions, serving }: Update): DomainReport {
   const isMeant = (site: Site): boolean => site.domain === domain && site.deployment === deployment
   const fault = wanted.some(isMeant)
-    ? (serving.outage ?? serving.faults.get(domain))
+    ? (serving.outage ?? serving.faults.get(domain) ?? serving.unused)
     : { code: 'NO_UPSTREAM', why: omissions.filter((text) => text.includes(deployment)).join('; ') }
   const served = serving.sites.some(isMeant) && isRunning(serving)
   return { domain, deployment, served, fault: fault && { ...fault, why: truncate(fault.why, MAX_FAULT_TEXT) } }

@@ -8,7 +8,7 @@ import { PROXY_RETRY_MS, scaled } from '../waits.ts'
 import { explainAbsence, parseOffline } from './absent-caddy.ts'
 import { type CaddyAdmin, takenPort } from './caddy-admin.ts'
 import { block, caddyfileOf } from './caddyfile.ts'
-import { type CaddySite, directivesFile, type SitesAndFaults, withDirectives } from './directives.ts'
+import { type CaddySite, type SitesAndFaults, withDirectives } from './directives.ts'
 import { addEach, type Attempt, loadSites } from './load-sites.ts'
 import type { Fault } from './proxy-report.ts'
 import { repeatedNames } from './repeated-names.ts'
@@ -108,7 +108,7 @@ export class LocalCaddy {
     if (wanted !== this.#last?.wanted || (this.#startReview() && (await this.#needsRetry(this.#last.serving))))
       this.#last = { wanted, serving: await this.#loadAndSave(read.sites) }
     const { serving } = this.#last
-    return { ...serving, faults: new Map([...serving.faults, ...read.faults]) }
+    return { ...serving, faults: new Map([...serving.faults, ...read.faults]), unused: read.unused }
   }
 
   /** Whether a refusal may have ended, or the user has given a site's name to one of their own. */
@@ -151,7 +151,7 @@ export class LocalCaddy {
     const config = this.#configWith(sites)
     const adapting = this.#places.admin.adapt(config)
     const why = await refusalOf(adapting)
-    if (why !== undefined) return withOwnLines(why, config, sites, this.#places.caddyfile)
+    if (why !== undefined) return withOwnLines(why, config, sites)
     const clash = repeatedNames(await adapting).find((name) => sites.some(({ domain }) => domain === name))
     return clash && `${this.#places.caddyfile} has a site for ${clash} too`
   }
@@ -257,13 +257,13 @@ async function refusalOf(request: Promise<unknown>): Promise<string | undefined>
 }
 
 /** Caddy calls the text of a request `Caddyfile`. This names the line in the file of directives instead. */
-function withOwnLines(refusal: string, config: string, sites: readonly CaddySite[], caddyfile: string): string {
+function withOwnLines(refusal: string, config: string, sites: readonly CaddySite[]): string {
   const lines = config.split('\n')
   return refusal.replaceAll(/(?<![/\w])Caddyfile:(\d+)/g, (_place, number: string) => {
     const headOf = ({ domain }: Site): number => lines.indexOf(`${domain} {`) + 1
     const site = sites.findLast((one) => headOf(one) < Number(number))
     if (site?.directives === undefined) return 'the generated sites'
     const line = Math.min(Number(number) - headOf(site), site.directives.split('\n').length)
-    return `${directivesFile(caddyfile, site.domain)}:${line}`
+    return `${site.file ?? `the earlier directives of ${site.domain}`}:${line}`
   })
 }

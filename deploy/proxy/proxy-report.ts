@@ -16,6 +16,7 @@ export type FaultCode =
   | 'ADMIN_OFF'
   | 'SITE_REFUSED'
   | 'DIRECTIVES_REFUSED'
+  | 'DIRECTIVES_UNUSED'
   | 'CADDY_REFUSED'
   | 'NO_UPSTREAM'
   | 'PROXY_FAILED'

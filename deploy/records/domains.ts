@@ -1,4 +1,5 @@
 import { isIPv4 } from 'node:net'
+import { domainToASCII } from 'node:url'
 
 /** Domains of one deployment. More are refused. @limit Deployments */
 export const MAX_DOMAINS = 256
@@ -12,4 +13,11 @@ export function isDomain(value: unknown): value is string {
   // Caddy takes some single words, such as `import`, for its own.
   const isQualified = labels.length > 1 || value === 'localhost'
   return isQualified && labels.every((label) => LABEL.test(label)) && (isIPv4(value) || !/^\d+$/.test(labels.at(-1)!))
+}
+
+/** The domain that a person means. Accepts capitals, other alphabets and a final dot. */
+export function toDomain(name: string): string | undefined {
+  // domainToASCII would cut off a path.
+  const domain = /[/\\?#]/.test(name) ? '' : domainToASCII(name).replace(/\.$/, '')
+  return isDomain(domain) ? domain : undefined
 }

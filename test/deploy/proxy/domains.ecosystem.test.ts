@@ -193,6 +193,25 @@ describe.skipIf(!hasTools('caddy'))('a domain', () => {
     expect([statusCode, headers.location]).toEqual([308, 'https://shop.localhost/cart?a=1'])
   })
 
+  test('gets the file that is named in its own spelling, and the deploy names a file that matches no site', async () => {
+    writeDirectives('Bücher.localhost', '\uFEFF# Closed\rrespond 401\r')
+    writeDirectives('shpo.localhost', 'respond 401')
+    await using _caddy = await startCaddy()
+    await using _proxy = await startProxy()
+    expect(await deploy('bücher.localhost,shop.localhost')).toMatch(
+      /https:\/\/shop\.localhost is served.*shpo\.localhost\.caddy.*DIRECTIVES_UNUSED/,
+    )
+    expect((await visit('xn--bcher-kva.localhost')).statusCode).toBe(401)
+    expect(await severities(0)).toEqual(['warning', 'warning'])
+
+    rmSync(path('greenroom/shpo.localhost.caddy'))
+    await untilState('shop.localhost', true, null)
+    writeDirectives('Bücher.localhost', '\nrespnd 401')
+    expect(await untilState('xn--bcher-kva.localhost', true, 'DIRECTIVES_REFUSED')).toContain(
+      'Bücher.localhost.caddy:2',
+    )
+  })
+
   test('whose directives fail only later blocks no other', async () => {
     writeFileSync(path('root.pem'), rootCertificates[0]!)
     writeDirectives('old.localhost', `tls {\nclient_auth {\ntrusted_ca_cert_file ${path('root.pem')}\n}\n}`)
@@ -228,7 +247,7 @@ describe.skipIf(!hasTools('caddy'))('a domain', () => {
     await using _proxy = await startProxy()
     await deploy('shop.localhost')
     expect(await visit('shop.localhost')).toMatchObject({ statusCode: 200, headers: { 'x-edition': 'one' } })
-    rmSync(path('greenroom/shop.localhost.caddy'))
+    rmSync(path('greenroom'), { recursive: true })
     await untilState('shop.localhost', true, null)
     expect((await visit('shop.localhost')).headers).not.toHaveProperty('x-edition')
   })
