@@ -8,7 +8,7 @@ import { makeNetwork, whyNoNetwork } from '../../support/network.ts'
 import { brokenTenures, type Held, tenuresOf } from '../../support/tenures.ts'
 import type { Death } from '../fixtures/member.ts'
 import { checkPairs } from './check-pairs.ts'
-import { after, allHaveRoutes, describeScenario, describeStep, type Scenario, type Step } from './layout.ts'
+import { after, allHaveRoutes, describeScenario, describeStep, haveRoute, type Scenario, type Step } from './layout.ts'
 import { World } from './world.ts'
 
 /** The time limit of a scenario, on an idle machine. */
@@ -108,13 +108,21 @@ class Game {
   #wrongDeaths(from: number, steps: readonly Step[]): string[] {
     const ended = steps.flatMap((step) => (step.type === 'kill' || step.type === 'stop' ? [step.site.name] : []))
     const faults: string[] = []
-    for (const { name, seenBy, why, at } of this.#reports<Death>('death')) {
-      if (at < from || ended.includes(name.replace(/-up$/, ''))) continue
-      const text = `${seenBy} takes the living ${name} for dead (${why}) at ${this.#timeOf(at)}`
-      if (this.#connected.some((span) => contains(span, at))) faults.push(text)
-      else this.#note(`${text}, while a pair has no route`)
+    for (const { name, seenBy, by, at } of this.#reports<Death>('death')) {
+      if (at < from || ended.includes(siteOf(name))) continue
+      const text = `${seenBy} takes the living ${name} for dead on the word of ${by} at ${this.#timeOf(at)}`
+      const hadRoute = steps.length === 1 && steps[0]!.type === 'cut' && this.#hasRoute(name, by)
+      if (hadRoute || this.#connected.some((span) => contains(span, at))) faults.push(text)
+      else this.#note(`${text}, for lack of a route`)
     }
     return faults
+  }
+
+  /** After a cut, a pair that still has a route has had one for the whole round. */
+  #hasRoute(dead: string, judge: string | undefined): boolean {
+    const { layout } = this.#world
+    const [a, b] = [dead, judge ?? ''].map((root) => layout.sites.find(({ name }) => name === siteOf(root)))
+    return a !== undefined && b !== undefined && haveRoute(layout, a, b)
   }
 
   /** A child's lines reach the output of its root. */
@@ -134,6 +142,10 @@ class Game {
   #timeOf(at: number): string {
     return `${((at - this.#startedAt) / 1_000).toFixed(1)} s`
   }
+}
+
+function siteOf(root: string): string {
+  return root.replace(/-up$/, '')
 }
 
 function contains({ from, until }: Span, at: number): boolean {
