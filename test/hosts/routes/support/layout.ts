@@ -50,7 +50,7 @@ export function after({ sites, broken }: Layout, step: Step): Layout {
   return { sites: step.type === 'start' ? [...sites, step.site] : sites.filter((site) => site !== step.site), broken }
 }
 
-export function isOpen({ access }: Site): boolean {
+function isOpen({ access }: Site): boolean {
   return access === 'open' || access === 'NAT with a forwarded port'
 }
 
