@@ -1,6 +1,6 @@
 import { type FieldStore, type Store, StoreFailed } from './store.ts'
 
-type Opened = FieldStore & AsyncDisposable
+type Opened = FieldStore & Partial<AsyncDisposable>
 
 /** The methods for fields of a built-in store, whose code loads at the first use. */
 export function lazyFields(
@@ -25,7 +25,7 @@ export function lazyFields(
       isClosed = true
       // A failure to open has gone to the method that caused it.
       const opened = await opening?.catch(() => undefined)
-      await opened?.[Symbol.asyncDispose]()
+      await opened?.[Symbol.asyncDispose]?.()
     },
   }
 }

@@ -40,6 +40,8 @@ export class Connection {
   readonly socket: Socket
   /** Resolves when the session is over and the socket is closed. */
   readonly ended: Promise<void>
+  /** The wait for an answer. */
+  queryMs: number
   readonly #client: Pg.Client
   readonly #settings: Settings
   readonly #destroyed = new AbortController()
@@ -58,6 +60,7 @@ export class Connection {
     this.socket = socket
     this.endpoint = endpoint
     this.#settings = settings
+    this.queryMs = settings.queryMs
     this.ended = this.#ending.promise.then(async () => await this.#close())
     client.on('error', (error) => this.end(faultOf(error)))
     client.on('notice', (notice) => this.#onNotice(notice))
@@ -78,7 +81,7 @@ export class Connection {
   async query<Row>(text: string, values: readonly unknown[] = [], name?: string): Promise<Row[]> {
     if (name !== undefined && this.#ownsSession === undefined) await this.ownsSession()
     if (this.#whyEnding !== undefined) throw this.#whyEnding
-    const timer = new LoopTimer(this.#settings.queryMs, () => this.#onTimeout())
+    const timer = new LoopTimer(this.queryMs, () => this.#onTimeout())
     try {
       const results = await this.#run(text, values, this.#ownsSession === true ? name : undefined)
       if (this.#unconfirmed !== undefined) throw this.#unconfirmed
@@ -125,7 +128,7 @@ export class Connection {
   }
 
   #onTimeout(): void {
-    this.end(new Fault(`no answer within ${this.#settings.queryMs} ms`, FIND_THE_WAIT, { isTransient: true }))
+    this.end(new Fault(`no answer within ${this.queryMs} ms`, FIND_THE_WAIT, { isTransient: true }))
   }
 
   /** If anyone cancels a commit's wait for the standby, the server reports success, and only this warning tells. */

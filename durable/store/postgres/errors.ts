@@ -8,6 +8,9 @@ export const CHECK_SERVER = 'check that the server runs and can be reached'
 export const CORRECT_LOGIN = 'correct the user and password in the URL, PGPASSWORD or ~/.pgpass, and check pg_hba.conf'
 const CREATE_DATABASE = 'create the database with createdb, or correct the URL'
 const NAME_PRIMARY = 'wait for the failover to end, or name the primary server in the URL and let it accept writes'
+const FREE_CONNECTIONS = 'allow more connections on the server, or set a lower connection_limit in the URL'
+
+export const TOO_MANY_CONNECTIONS = '53300'
 
 /** Cures by SQLSTATE. None of these errors passes by itself. */
 const CURES: readonly (readonly [RegExp, string])[] = [
@@ -85,6 +88,7 @@ export function faultOf(error: unknown): Fault {
   if (isReadOnly(code, why, routine)) return readOnlyFault(why, code)
   const cure = POOLER_CODES.test(code) ? findCure(POOLER_CURES, why) : findCure(CURES, code)
   if (cure !== undefined) return new Fault(why, cure, { code })
+  if (code === TOO_MANY_CONNECTIONS) return new Fault(why, FREE_CONNECTIONS, { code, isTransient: true })
   const isTransient = TRANSIENT.test(code)
   return new Fault(why, isTransient ? CHECK_SERVER : "see the server's log", { code, isTransient })
 }

@@ -5,7 +5,7 @@ import { type FieldStore, StoreFailed } from '../store.ts'
 import { IndexBuilder } from './index-builder.ts'
 import { indexForm, readIndexes } from './indexes.ts'
 import { hasLongFields, isRefusedByIndex } from './long-fields.ts'
-import type { Pool } from './pool.ts'
+import type { Statements } from './pool.ts'
 import type { PostgresSchema } from './schema.ts'
 import { Select } from './select.ts'
 import { awaitStandby, isStoreIn } from './sql.ts'
@@ -15,12 +15,11 @@ const INDEX_LIST_MS = 1_000
 /** The forms of indexed queries that stay prepared. Any others are planned each time. @limit Internal */
 const MAX_PREPARED_QUERIES = 200
 
-export class PostgresFields implements FieldStore, AsyncDisposable {
+export class PostgresFields implements FieldStore {
   readonly #schema: PostgresSchema
   readonly #id: string
   readonly #guard: string
-  /** Slow queries must not take the connections of commits. */
-  readonly #readers: Pool
+  readonly #readers: Statements
   readonly #builder: IndexBuilder
   readonly #prepared = new Set<string>()
   /** `at` is by `performance.now()`. */
@@ -33,7 +32,7 @@ export class PostgresFields implements FieldStore, AsyncDisposable {
     this.#guard = isReader
       ? isStoreIn(schema.name)
       : `${isStoreIn(schema.name)} and ${awaitStandby(schema.name, 'true')}`
-    this.#readers = schema.openPool()
+    this.#readers = schema.pool.readers
     this.#builder = new IndexBuilder(schema)
   }
 
@@ -73,10 +72,6 @@ export class PostgresFields implements FieldStore, AsyncDisposable {
   async indexFields(layout: FieldLayout, options: IndexingOptions = {}): Promise<void> {
     await this.#builder.apply(layout, options)
     this.#indexes = undefined
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([this.#readers[Symbol.asyncDispose](), this.#builder[Symbol.asyncDispose]()])
   }
 
   /** A locked row is being changed, so it is skipped, and this statement cannot deadlock with a commit. */

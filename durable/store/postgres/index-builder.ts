@@ -4,7 +4,6 @@ import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import type { FieldLayout, IndexingOptions } from '../store-queries.ts'
 import { StoreFailed } from '../store.ts'
 import { layoutChanges, NO_TIMEOUTS } from './layout.ts'
-import type { Pool } from './pool.ts'
 import type { PostgresSchema } from './schema.ts'
 
 /** How long PostgreSQL may take to build an index of fields. It is then tried again. @limit Internal */
@@ -31,15 +30,13 @@ interface Blocker {
 }
 
 /** Creates and drops the indexes and views of fields, on a connection that may wait for hours. */
-export class IndexBuilder implements AsyncDisposable {
+export class IndexBuilder {
   readonly #schema: PostgresSchema
-  readonly #pool: Pool
   /** Two builds on one table would wait for each other. */
   readonly #building = new Semaphore(1, Infinity, Error)
 
   constructor(schema: PostgresSchema) {
     this.#schema = schema
-    this.#pool = schema.openPool(INDEX_BUILD_MS)
   }
 
   /** @throws StoreFailed */
@@ -57,13 +54,9 @@ export class IndexBuilder implements AsyncDisposable {
     }
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.#pool[Symbol.asyncDispose]()
-  }
-
   /** A view that cannot be replaced must not cost the indexes, nor one index the others. @throws the first failure */
   async #runEach(changes: readonly string[][]): Promise<void> {
-    using connection = await this.#pool.reserve()
+    using connection = await this.#schema.pool.reserve(INDEX_BUILD_MS)
     // Behind a pooler, the setting would stay for other clients.
     const isDirect = await connection.ownsSession()
     if (isDirect) await connection.query(NO_TIMEOUTS)

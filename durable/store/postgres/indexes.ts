@@ -5,7 +5,7 @@
 // replaced, which takes a while in a large store.
 import { isSharedIndex } from '../index-use.ts'
 import { indexName, ownerOf, quoteText, tagOf } from '../query-sql.ts'
-import type { Pool } from './pool.ts'
+import type { Statements } from './pool.ts'
 
 /** A row without fields has version 0. */
 export const VERSION = 'coalesce(fields_version, 0)'
@@ -63,7 +63,7 @@ export function isCutSql(index: readonly string[]): string {
 }
 
 /** Returns by name whether each index of the entities is valid. @param schema its quoted name @throws StoreFailed */
-export async function readIndexes(pool: Pool, schema: string): Promise<ReadonlyMap<string, boolean>> {
+export async function readIndexes(pool: Statements, schema: string): Promise<ReadonlyMap<string, boolean>> {
   const rows = await pool.prepared<{ name: string; valid: number }>(
     `select (select relname from pg_class where oid = indexrelid) "name", indisvalid::integer "valid"
     from pg_index where indrelid = to_regclass($1)`,

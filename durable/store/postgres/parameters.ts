@@ -49,6 +49,7 @@ const HONOURED = {
   idle_in_transaction_session_timeout: '',
   // Of Prisma.
   sslaccept: '',
+  connection_limit: '',
   // Of greenroom. The store reads it.
   schema: '',
 } as const
@@ -61,7 +62,7 @@ const HARMLESS = new Set(
     'client_encoding keepalives_interval keepalives_count tcp_user_timeout sslcompression',
     'krbsrvname gsslib gssdelegation max_protocol_version',
     'uselibpqcompat max min idleTimeoutMillis connectionTimeoutMillis keepAlive',
-    'pgbouncer connection_limit pool_timeout socket_timeout statement_cache_size',
+    'pgbouncer pool_timeout socket_timeout statement_cache_size',
     'max_connection_lifetime max_idle_connection_lifetime',
     'supa workaround pool pool_mode prepare prepared_statements prepareThreshold idle_timeout max_lifetime',
     'pool_max_conns pool_min_conns pool_max_conn_lifetime pool_max_conn_idle_time pool_health_check_period',

@@ -12,11 +12,11 @@ import { StoreFailed } from '../store.ts'
 import { type Connection, FIND_THE_WAIT } from './connection.ts'
 import { Connector } from './connector.ts'
 import { canBindChannel, loadPg } from './driver.ts'
-import { explain, Fault, faultOf, isFromServer } from './errors.ts'
+import { explain, Fault, faultOf, isFromServer, TOO_MANY_CONNECTIONS } from './errors.ts'
 import { readSettings, type Settings } from './settings.ts'
 import { statementCount } from './statement-count.ts'
 
-/** Connections of one actor to PostgreSQL, including those that are being opened or closed. Queries of fields have as many again, and building an index takes one more. @limit Internal */
+/** The statements that one actor runs at a time in PostgreSQL, and likewise its queries of fields. Building an index is one more. @limit Internal */
 const POSTGRES_CONNECTIONS = 4
 /** The wait for one of an actor's connections to PostgreSQL to become free. Calls are then repeated until their deadline. @limit Internal */
 const POSTGRES_QUEUE_MS = 5_000
@@ -39,7 +39,7 @@ interface Reserved extends Disposable {
   ownsSession(): Promise<boolean>
 }
 
-export interface Pool extends AsyncDisposable {
+export interface Statements {
   /**
    * Runs an unnamed statement, which also works behind PgBouncer. A text without values may have several statements,
    * and gives the rows of the last. After a transient failure, the statement may or may not have committed.
@@ -49,8 +49,13 @@ export interface Pool extends AsyncDisposable {
   readonly query: Query
   /** Like `query`, but plans the statement once for each connection that no pooler shares. Only for a fixed set of texts. */
   readonly prepared: Query
-  /** Takes a connection for a transaction. Disposal closes it, which rolls back. */
-  reserve(): Promise<Reserved>
+}
+
+export interface Pool extends Statements, AsyncDisposable {
+  /** For queries, which may be slow. They leave a connection to the other statements, unless there is only one. */
+  readonly readers: Statements
+  /** Takes a connection for a transaction. Disposal closes it, which rolls back. @param queryMs replaces the URL's wait for an answer */
+  reserve(queryMs?: number): Promise<Reserved>
   /** What is wrong with the newest connection, although it works. */
   warnings(): readonly string[]
 }
@@ -58,14 +63,12 @@ export interface Pool extends AsyncDisposable {
 /**
  * Connects at the first statement.
  *
- * @param queryMs replaces the URL's wait for an answer
  * @throws StoreFailed if `pg` is missing, or a parameter of the URL is refused
  */
-export function openPool(url: string, from: readonly string[], queryMs?: number): Pool {
+export function openPool(url: string, from: readonly string[]): Pool {
   const pg = loadPg(from)
   try {
-    const ofUrl = readSettings(url, process.env, canBindChannel(pg))
-    const settings = queryMs === undefined ? ofUrl : { ...ofUrl, queryMs }
+    const settings = readSettings(url, process.env, canBindChannel(pg))
     return new ConnectionPool(url, settings, (signal) => new Connector(pg, settings, signal))
   } catch (error) {
     throw error instanceof Fault ? explain(error, url) : error
@@ -78,6 +81,18 @@ interface Pooled {
   idleTimer?: NodeJS.Timeout
 }
 
+/** A connection that is open, or being opened. */
+interface Claim {
+  readonly taken: Connection | Promise<Connection>
+}
+
+/** The statements of one sort, which share a limit. */
+class Lane {
+  readonly waiting = new Fifo<(claim: Claim | Promise<Claim>) => void>()
+  /** Those that have a connection, or are opening one. */
+  running = 0
+}
+
 class ConnectionPool implements Pool {
   readonly #url: string
   readonly #settings: Settings
@@ -86,12 +101,15 @@ class ConnectionPool implements Pool {
   /** Each connection until its session has ended on the server. */
   readonly #open = new Map<Connection, Pooled>()
   readonly #idle = new Set<Connection>()
-  readonly #waiting = new Fifo<(connection: Connection | Promise<Connection>) => void>()
+  readonly #lanes = { main: new Lane(), readers: new Lane(), reserved: new Lane() }
+  readonly #turns = new Set(Object.values(this.#lanes))
   readonly #slotFreed = new Condition()
   /** The names of prepared statements, by their texts. */
   readonly #names = new Map<string, string>()
   #mayPrepare = true
   #opening = 0
+  /** Set if a connection has not opened while others worked. Until then, by `performance.now()`, only those are used. */
+  #refusedUntil: number | undefined
   #warning: string | undefined
   #hasWarned = false
 
@@ -101,29 +119,40 @@ class ConnectionPool implements Pool {
     this.#connector = newConnector(this.#disposed.signal)
   }
 
-  readonly query: Query = (text, values) => this.#runOnAny(text, values)
+  readonly query: Query = (text, values) => this.#runOnAny(this.#lanes.main, text, values)
 
-  readonly prepared: Query = async <Row>(text: string, values?: readonly unknown[]) => {
-    if (!this.#mayPrepare) return await this.query<Row>(text, values)
+  readonly prepared: Query = (text, values) => this.#runPrepared(this.#lanes.main, text, values)
+
+  readonly readers: Statements = {
+    query: (text, values) => this.#runOnAny(this.#lanes.readers, text, values),
+    prepared: (text, values) => this.#runPrepared(this.#lanes.readers, text, values),
+  }
+
+  async #runPrepared<Row>(lane: Lane, text: string, values?: readonly unknown[]): Promise<Row[]> {
+    if (!this.#mayPrepare) return await this.#runOnAny<Row>(lane, text, values)
     try {
-      return await this.#runOnAny<Row>(text, values, this.#nameOf(text))
+      return await this.#runOnAny<Row>(lane, text, values, this.#nameOf(text))
     } catch (error) {
       const { cause } = error as { cause?: { code: string } }
       if (!WRONG_SESSION.test(cause?.code ?? '')) throw error
       // A proxy has passed for the server, and then changed or reset the session.
       areaLog('store').info(`the store ${showStore(this.#url)} loses prepared statements, so they are no longer used`)
       this.#mayPrepare = false
-      return await this.query<Row>(text, values)
+      return await this.#runOnAny<Row>(lane, text, values)
     }
   }
 
-  async reserve(): Promise<Reserved> {
-    const connection = await this.#take()
+  async reserve(queryMs = this.#settings.queryMs): Promise<Reserved> {
+    const connection = await this.#take(this.#lanes.reserved)
+    connection.queryMs = queryMs
     return {
       query: async <Row>(text: string, values?: readonly unknown[]) => await this.#run<Row>(connection, text, values),
       ownsSession: async () =>
         await connection.ownsSession().catch((error: unknown) => Promise.reject(this.#explain(error))),
-      [Symbol.dispose]: () => connection.end(),
+      [Symbol.dispose]: () => {
+        connection.end()
+        this.#leave(this.#lanes.reserved)
+      },
     }
   }
 
@@ -133,7 +162,8 @@ class ConnectionPool implements Pool {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#disposed.abort()
-    for (const serve of this.#waiting.clear()) serve(Promise.reject(this.#closedError()))
+    for (const { waiting } of this.#turns)
+      for (const serve of waiting.clear()) serve(Promise.reject(this.#closedError()))
     for (const connection of this.#open.keys()) connection.end()
     const allEnded = this.#slotFreed.until(() => this.#slotsInUse === 0)
     await waitAtMost(DISPOSAL_MS, allEnded)
@@ -145,6 +175,16 @@ class ConnectionPool implements Pool {
     return this.#open.size + this.#opening
   }
 
+  get #hasWorkingConnection(): boolean {
+    return this.#open.entries().some(([{ isEnding }, { expires }]) => !isEnding && expires > performance.now())
+  }
+
+  /** How many connections it may have now, including those that are being opened or closed. */
+  get #size(): number {
+    const isRefused = performance.now() < (this.#refusedUntil ?? 0)
+    return isRefused ? Math.max(1, this.#slotsInUse) : this.#settings.connectionLimit
+  }
+
   /** A name means the same text in every process and release, so that no session can run the wrong statement. */
   #nameOf(text: string): string {
     if (!this.#names.has(text))
@@ -152,29 +192,21 @@ class ConnectionPool implements Pool {
     return this.#names.get(text)!
   }
 
-  async #runOnAny<Row>(text: string, values?: readonly unknown[], name?: string): Promise<Row[]> {
+  async #runOnAny<Row>(lane: Lane, text: string, values?: readonly unknown[], name?: string): Promise<Row[]> {
     statementCount.open += 1
+    let connection: Connection | undefined
     try {
-      return await this.#runAndPutBack<Row>(await this.#take(), text, values, name)
-    } finally {
-      statementCount.open -= 1
-    }
-  }
-
-  async #runAndPutBack<Row>(
-    connection: Connection,
-    text: string,
-    values?: readonly unknown[],
-    name?: string,
-  ): Promise<Row[]> {
-    try {
+      connection = await this.#take(lane)
       const rows = await this.#run<Row>(connection, text, values, name)
       this.#putBack(connection)
       return rows
     } catch (error) {
       // The session may be in a failed transaction, or a cancel request may be on its way.
-      connection.end()
+      connection?.end()
       throw error
+    } finally {
+      statementCount.open -= 1
+      if (connection !== undefined) this.#leave(lane)
     }
   }
 
@@ -188,46 +220,66 @@ class ConnectionPool implements Pool {
     }
   }
 
-  async #take(): Promise<Connection> {
+  /** If a new connection does not open, it waits once for one of the others. Call `#leave` after the connection's use. */
+  async #take(lane: Lane, mayRepeat = true): Promise<Connection> {
     if (this.#disposed.signal.aborted) throw this.#closedError()
+    const { taken } = (lane.waiting.size === 0 ? this.#enter(lane) : undefined) ?? (await this.#waitInLine(lane))
     try {
-      return await ((this.#waiting.size === 0 ? this.#claim() : undefined) ?? this.#waitInLine())
+      return await taken
     } catch (error) {
+      this.#leave(lane)
+      if (mayRepeat && this.#refusedUntil !== undefined) return await this.#take(lane, false)
       throw this.#explain(error)
     }
+  }
+
+  #enter(lane: Lane): Claim | undefined {
+    const share = lane === this.#lanes.readers ? this.#size - 1 - this.#lanes.reserved.running : Infinity
+    const taken = lane.running < Math.max(1, Math.min(POSTGRES_CONNECTIONS, share)) ? this.#claim() : undefined
+    if (taken === undefined) return undefined
+    lane.running += 1
+    return { taken }
+  }
+
+  #leave(lane: Lane): void {
+    lane.running -= 1
+    this.#serveWaiting()
   }
 
   /** Takes an idle connection, or a free slot for a new one. */
   #claim(): Connection | Promise<Connection> | undefined {
     // The one that was used last, so that the others can time out.
     const connection = [...this.#idle].findLast((one) => !one.isEnding)
-    if (connection === undefined) return this.#slotsInUse < POSTGRES_CONNECTIONS ? this.#connect() : undefined
+    if (connection === undefined) return this.#slotsInUse < this.#size ? this.#connect() : undefined
     this.#idle.delete(connection)
     clearTimeout(this.#open.get(connection)!.idleTimer)
     connection.socket.ref()
     return connection
   }
 
-  #waitInLine(): Promise<Connection> {
-    const { promise, resolve, reject } = Promise.withResolvers<Connection>()
-    const serve = (connection: Connection | Promise<Connection>): void => {
+  #waitInLine({ waiting }: Lane): Promise<Claim> {
+    const { promise, resolve, reject } = Promise.withResolvers<Claim>()
+    const serve = (claim: Claim | Promise<Claim>): void => {
       timer.stop()
-      resolve(connection)
+      resolve(claim)
     }
     const timer = new LoopTimer(POSTGRES_QUEUE_MS, () => {
-      this.#waiting.remove(serve)
-      const why = `all ${POSTGRES_CONNECTIONS} connections were busy for ${POSTGRES_QUEUE_MS} ms`
-      reject(new Fault(why, FIND_THE_WAIT, { isTransient: true }))
+      waiting.remove(serve)
+      const why = `its connections were busy for ${POSTGRES_QUEUE_MS} ms`
+      reject(this.#explain(new Fault(why, FIND_THE_WAIT, { isTransient: true })))
     })
-    this.#waiting.push(serve)
+    waiting.push(serve)
     return promise
   }
 
+  /** The lanes take turns, so that none starves on a single connection. */
   #serveWaiting(): void {
-    while (this.#waiting.size > 0) {
-      const connection = this.#claim()
-      if (connection === undefined) return
-      this.#waiting.shift()!(connection)
+    for (const lane of this.#turns) {
+      const claim = lane.waiting.size > 0 ? this.#enter(lane) : undefined
+      if (claim === undefined) continue
+      lane.waiting.shift()!(claim)
+      this.#turns.delete(lane)
+      this.#turns.add(lane)
     }
   }
 
@@ -240,10 +292,21 @@ class ConnectionPool implements Pool {
       if (this.#disposed.signal.aborted) connection.end()
       this.#checkEncryption(connection)
       return connection
+    } catch (error) {
+      this.#noteRefusal(error)
+      throw error
     } finally {
       this.#opening -= 1
       this.#onSlotFreed()
     }
+  }
+
+  #noteRefusal(error: unknown): void {
+    const isFull = faultOf(error).code === TOO_MANY_CONNECTIONS
+    const hasOthers = this.#hasWorkingConnection || (isFull && this.#opening > 1)
+    if (hasOthers && this.#refusedUntil === undefined)
+      areaLog('store').warn(`this actor goes on with fewer connections, because ${this.#explain(error).message}`)
+    this.#refusedUntil = hasOthers ? performance.now() + POSTGRES_QUEUE_MS : undefined
   }
 
   #putBack(connection: Connection): void {
@@ -254,7 +317,6 @@ class ConnectionPool implements Pool {
     pooled.idleTimer = startRealTimer(idleMs, () => connection.end()).unref()
     connection.socket.unref()
     this.#idle.add(connection)
-    this.#serveWaiting()
   }
 
   #stopReusing(): void {

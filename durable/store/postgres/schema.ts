@@ -22,8 +22,6 @@ export class PostgresSchema implements StoreSchema {
   readonly migrations: readonly Migration[]
   readonly isFallback: boolean
   readonly pool: Pool
-  /** Opens further connections, which their user must close. */
-  readonly openPool: (queryMs?: number) => Pool
   /** Quoted for SQL. */
   readonly name: string
 
@@ -35,27 +33,19 @@ export class PostgresSchema implements StoreSchema {
   static async open(url: string, from: readonly string[], mayFallBack: boolean): Promise<PostgresSchema> {
     const location = showStore(url)
     const wanted = quote(storeSchema(url) ?? DEFAULT_SCHEMA)
-    const open = (queryMs?: number): Pool => openPool(url, from, queryMs)
-    const pool = open()
+    const pool = openPool(url, from)
     try {
       await checkServer(pool, location)
       const isFallback = mayFallBack && !(await hasStore(pool, wanted)) && (await hasStoreOfFirstRelease(pool))
-      return new PostgresSchema(pool, open, location, isFallback ? quote(DEFAULT_SCHEMA) : wanted, isFallback)
+      return new PostgresSchema(pool, location, isFallback ? quote(DEFAULT_SCHEMA) : wanted, isFallback)
     } catch (error) {
       await pool[Symbol.asyncDispose]()
       throw error
     }
   }
 
-  private constructor(
-    pool: Pool,
-    open: PostgresSchema['openPool'],
-    location: string,
-    name: string,
-    isFallback: boolean,
-  ) {
+  private constructor(pool: Pool, location: string, name: string, isFallback: boolean) {
     this.pool = pool
-    this.openPool = open
     this.location = location
     this.name = name
     this.isFallback = isFallback

@@ -11,6 +11,8 @@ import { readTlsSettings, type TlsSettings } from './tls.ts'
 const POSTGRES_CONNECT_MS = 5_000
 /** The wait for an answer of PostgreSQL, unless the URL has `query_timeout`. The statement is then cancelled, and calls are repeated until their deadline. @limit Entities */
 const POSTGRES_QUERY_MS = 10_000
+/** One actor's connections to PostgreSQL, unless the URL has `connection_limit`. Further statements wait. @limit Entities */
+const POSTGRES_CONNECTION_LIMIT = 9
 
 const DEFAULT_PORT = 5432
 const TARGETS = ['any', 'read-write', 'read-only', 'primary', 'standby', 'prefer-standby'] as const
@@ -32,6 +34,7 @@ export interface Settings {
   readonly shufflesHosts: boolean
   readonly connectMs: number
   readonly queryMs: number
+  readonly connectionLimit: number
   /** The silence before the first TCP keep-alive. 0 is the system's default, and undefined sends none. */
   readonly keepAliveMs: number | undefined
   readonly tls: TlsSettings
@@ -56,6 +59,7 @@ export function readSettings(url: string, env: Environment, canBind: boolean): S
     shufflesHosts: parameters.oneOf('load_balance_hosts', ['disable', 'random']) === 'random',
     connectMs: positive((parameters.integer('connect_timeout') ?? 0) * 1_000) ?? POSTGRES_CONNECT_MS,
     queryMs: positive(parameters.integer('query_timeout')) ?? POSTGRES_QUERY_MS,
+    connectionLimit: positive(parameters.integer('connection_limit')) ?? POSTGRES_CONNECTION_LIMIT,
     keepAliveMs: parameters.integer('keepalives') === 0 ? undefined : keepAliveMs,
     tls: readTlsSettings(parameters, env, canBind),
     login,

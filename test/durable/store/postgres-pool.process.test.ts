@@ -9,6 +9,7 @@ import { type Postgres, startPostgres, whyNoPgBouncer, whyNoPostgres } from '../
 
 const PASSWORD = 'open-sesame'
 const IS_ENCRYPTED = 'select ssl::text from pg_stat_ssl where pid = pg_backend_pid()'
+const SLOW_PID = 'select pg_backend_pid() pid, pg_sleep(0.02)'
 const SESSION = "select count(*), current_setting('enable_seqscan') scans from pg_prepared_statements"
 
 function poolOf(url: string): Pool {
@@ -124,6 +125,33 @@ describe.skipIf(whyNoPostgres())('a pool of PostgreSQL connections', () => {
     await pool.prepared(SESSION)
     await pool.query('discard all')
     expect([await pool.prepared(SESSION), await pool.prepared(SESSION)]).toMatchObject([[{ count: 0 }], [{ count: 0 }]])
+  })
+
+  const pidsOf = async (pool: Pool): Promise<Set<number>> => {
+    const ask = async ({ query }: Pool['readers']) => await query<{ pid: number }>(SLOW_PID)
+    const rows = await Promise.all(Array.from({ length: 24 }, (_, at) => ask(at % 2 === 0 ? pool : pool.readers)))
+    return new Set(rows.flat().map(({ pid }) => pid))
+  }
+
+  it.each([1, 3])('keeps statements and queries within a connection_limit of %i', async (limit) => {
+    expect((await pidsOf(poolOf(`${server.url}?connection_limit=${limit}`))).size).toBe(limit)
+  })
+
+  it('leaves a connection to other statements while queries are slow', async () => {
+    const pool = poolOf(`${server.url}?connection_limit=2`)
+    const failures = [1, 2].map(async () => await failureOf(pool.readers.query('select pg_sleep(600)')))
+    expect(await pool.query('select')).toHaveLength(1)
+    await pool[Symbol.asyncDispose]()
+    expect(String(await Promise.all(failures))).toMatch(/is closed.*is closed/)
+  })
+
+  it.each(['connection limit 0', 'nologin'])('goes on with its open connection after %s', async (change) => {
+    const pool = poolOf(server.url)
+    await pool.query('select')
+    await server.sql(`alter role greenroom ${change}`)
+    onTestFinished(async () => void (await server.sql('alter role greenroom login connection limit -1')))
+    expect((await pidsOf(pool)).size).toBe(1)
+    await expect(poolOf(server.url).query('select')).rejects.toThrow(/too many connections|not permitted to log in/)
   })
 
   it('ends its statements at disposal, also reserved ones', async () => {
