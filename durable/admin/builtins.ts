@@ -2,7 +2,7 @@
 import { showActor } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { Need } from '../../rpc/access/needs.ts'
-import { defineBuiltin, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
+import { defineBuiltin, orElse, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
 import type { Reply } from '../kind/protocol.ts'
 import type { Erased, EraseOptions } from '../kind/query-types.ts'
 import type { RetryAnswer } from '../workflow/retry/retry-types.ts'
@@ -186,7 +186,7 @@ export type PauseAct = 'pause' | 'resume'
 
 /**
  * Pauses or resumes a workflow's tenant, or with null all of it. Streams `[null]`, or `[reason]` if an older replica
- * prevents it, or [a refusal](#entities).
+ * prevents it, or [a refusal](#entities). Of the attempts with one `id`, only the first commits.
  *
  * @needs `end`, and `call WORKFLOW#$pause` or `call WORKFLOW#$resume`
  */
@@ -199,6 +199,7 @@ export const RUN_PAUSE = defineBuiltin({
     ['workflow', option.string(64)],
     ['tenant', unchecked<string | null>()],
     ['as?', unchecked<string>()],
+    ['id?', orElse(option.string(64))],
   ],
   result: returns<Reply<string | null>>(),
 })

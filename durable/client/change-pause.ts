@@ -15,7 +15,9 @@ import { streamFromReplicas } from './replica-stream.ts'
 export async function changePause(act: PauseAct, workflow: string, args: readonly unknown[]): Promise<void> {
   const tenant = readTenant(act, args)
   const functionId = `${workflow}#$${act}`
-  const open = (portal: Member['portal']): AsyncIterable<unknown> => askStream(portal, RUN_PAUSE, act, workflow, tenant)
+  const id = crypto.randomUUID()
+  const open = (portal: Member['portal']): AsyncIterable<unknown> =>
+    askStream(portal, RUN_PAUSE, act, workflow, tenant, undefined, id)
   const explainOld = (error: unknown, { portal }: Member): Error | undefined =>
     isUnknownBuiltin(error) ? new NotExposed(functionId, whyNoPauses(portal)) : undefined
   const replicas = (await loadClient()).directory.replicasOf(workflow)

@@ -1,5 +1,6 @@
 // Stores an actor's starts as sends while their workflow has no replica. It runs each as a transaction on the run's row, with
 // the receipts that a replica would write. So a start commits once, also if its last replica has died while serving it.
+// In PostgreSQL, a start whose order matters is stored as a request instead, behind those of applications' transactions.
 import { areaLog } from '../../node/actor/log.ts'
 import { setNewest } from '../../node/async/bounded.ts'
 import { RemoteActorError } from '../../node/errors/errors.ts'
@@ -15,15 +16,20 @@ import type { StartMode, StartOrder } from '../kind/run-requests.ts'
 import { modeOf, readStartOptions, startCall } from '../kind/start-options.ts'
 import { nextTicket } from '../kind/start-order.ts'
 import type { RunStartOptions } from '../kind/workflow-types.ts'
+import { numberAfter, type StoredInbox } from '../store/inbox.ts'
+import { schemaOf } from '../store/migrations.ts'
 import { openStore } from '../store/open-store.ts'
 import type { Store } from '../store/store.ts'
-import { storeRefusal } from '../transaction/batches.ts'
+import { Batcher, storeRefusal } from '../transaction/batches.ts'
 import { callOf, withCheckedArguments } from '../transaction/call.ts'
 import { Calls } from '../transaction/calls.ts'
 import { Transaction } from '../transaction/transaction.ts'
+import { newId } from '../transaction/turn.ts'
 import { checkStart } from '../workflow/check-start.ts'
 import { never } from '../workflow/effects.ts'
-import { asRun, isStarted } from '../workflow/run.ts'
+import { encodeValue } from '../workflow/journal.ts'
+import { asRun, isStarted, newRun } from '../workflow/run.ts'
+import { startOf } from '../workflow/stored-start.ts'
 
 const REMEMBERED_DUPLICATES = 1_000
 
@@ -39,6 +45,15 @@ interface StartAttempt {
 interface Opened {
   readonly store: Store
   readonly calls: Calls
+  /** Set in PostgreSQL. */
+  readonly findRequests: ((path: string) => Promise<Requests>) | undefined
+}
+
+/** What waits for one run in the store's inbox. */
+interface Requests {
+  /** The name of the last. */
+  readonly last: string | undefined
+  readonly hasStart: boolean
 }
 
 export class StoredStarts {
@@ -68,15 +83,18 @@ export class StoredStarts {
     this.#opening ??= this.#runtime.scope.runInStartContext(() => this.#open(kind))
     const opened = await untilCancelled(scope, this.#opening.catch(storeRefusal))
     if ('code' in opened) return opened
-    const { store, calls } = opened
+    const { store, calls, findRequests } = opened
     if (storeId !== undefined && storeId !== store.id) {
       const message = `no actor serves '${kind.name}', and the last had another store than ${store.location}: give both the same`
       return { code: 'STORE_MISMATCH', message }
     }
     try {
       const call = callOf(this.#standInFor(kind, store), name, envelope, args, undefined)
+      const checked = await withCheckedArguments(call)
+      const requests = findRequests && (await untilCancelled(scope, findRequests(call.path).catch(storeRefusal)))
+      if (requests !== undefined && 'code' in requests) return requests
       // A duplicate that has first passed for new would be named as the next start's predecessor.
-      return await calls.serve(await withCheckedArguments(call), false)
+      return await calls.serve({ ...checked, args: [requests, ...checked.args] }, false)
     } catch (error) {
       scope.throwIfCancelled()
       throw new RemoteActorError(this.#runtime.self, [], error, '')
@@ -86,7 +104,8 @@ export class StoredStarts {
   async #open({ meta }: Kind): Promise<Opened> {
     try {
       const store = await openStore(this.#url, { from: [meta.url] })
-      return { store, calls: callsOn(store) }
+      const inbox = await schemaOf(store)?.inbox?.(store.id)
+      return { store, calls: callsOn(store), findRequests: inbox && requestFinder(inbox) }
     } catch (error) {
       this.#opening = undefined
       throw error
@@ -97,9 +116,14 @@ export class StoredStarts {
   #standInFor(kind: Kind, { location }: Store): Kind {
     const known = this.#standIns.get(kind)
     if (known !== undefined) return known
-    const start = (self: Self<unknown>, ...args: unknown[]): boolean => this.#start(kind, self, args, undefined)
-    const startWith = (self: Self<unknown>, options: RunStartOptions, ...args: unknown[]): boolean =>
-      this.#start(kind, self, args, modeOf(readStartOptions(options)))
+    const start = (self: Self<unknown>, requests: Requests | undefined, ...args: unknown[]): boolean =>
+      this.#start(kind, self, requests, args, undefined)
+    const startWith = (
+      self: Self<unknown>,
+      requests: Requests | undefined,
+      options: RunStartOptions,
+      ...args: unknown[]
+    ): boolean => this.#start(kind, self, requests, args, modeOf(readStartOptions(options)))
     const options = { initial: kind.initial, args: { start: kind.schemasOf('start') } }
     const standIn = new Kind(kind.meta, kind.name, new Map(Object.entries({ start, startWith })), options, kind)
     this.#standIns.set(kind, standIn)
@@ -109,25 +133,46 @@ export class StoredStarts {
     return standIn
   }
 
-  #start(kind: Kind, self: Self<unknown>, args: readonly unknown[], mode: StartMode | undefined): boolean {
+  #start(
+    kind: Kind,
+    self: Self<unknown>,
+    requests: Requests | undefined,
+    args: readonly unknown[],
+    mode: StartMode | undefined,
+  ): boolean {
     checkRootKey(self.key)
     const run = asRun(self.state)
     const [ticket, after] = this.#orderOf(kind, self)
-    if (isStarted(run) && mode?.replace !== true) {
+    const replaces = mode?.replace === true
+    if (!replaces && (isStarted(run) || requests?.hasStart === true)) {
       setNewest(this.#duplicates, ticket, after, REMEMBERED_DUPLICATES)
       return false
     }
     checkStart(kind, args)
-    if (run.status === 'new') run.isStarting = true
+    const isRequest = requests !== undefined && (replaces || requests.last !== undefined)
+    // A request that replaces nothing would pass for its own duplicate.
+    if (run.status === 'new' && (replaces || !isRequest)) run.isStarting = true
     if (kind.workflow!.limits !== undefined) this.#lastTickets.set(kind.name, ticket)
     const origin = { trace: currentTracing()?.trace, order: [ticket, after] as const }
-    Transaction.sendTo(self, kind.name, self.key, startCall(args, origin, mode))
+    if (isRequest) {
+      const payload = encodeValue({ type: 'start', args, mode, origin }, `the start of ${kind.name}`)
+      Transaction.addRequest(self, numberAfter(requests.last, newId()), [ticket, payload])
+    } else Transaction.sendTo(self, kind.name, self.key, startCall(args, origin, mode))
     return true
   }
 
   #orderOf({ name }: Kind, self: Self<unknown>): StartOrder {
     const [ticket, after = this.#lastTickets.get(name)] = Transaction.startOrderOf(self) ?? [nextTicket(self.now)]
     return [ticket, after !== undefined && this.#duplicates.has(after) ? this.#duplicates.get(after) : after]
+  }
+}
+
+function requestFinder(inbox: StoredInbox): (path: string) => Promise<Requests> {
+  const lookUps = new Batcher(async (paths: string[]) => await inbox.lastRequests(paths))
+  return async (path) => {
+    const last = await lookUps.ask(path)
+    const requests = last === undefined ? [] : await inbox.ofRun(path)
+    return { last, hasStart: requests.some((request) => startOf(request, newRun()) !== undefined) }
   }
 }
 

@@ -61,9 +61,9 @@ export const entityAdmin: Feature = {
       const { serveRetry } = await import('./serve-runs.ts')
       yield await serveRetry(runtime, peer, { workflow, key, id, from, ignoreCleanUp, as })
     }),
-    serve(RUN_PAUSE, async function* (runtime: ActorRuntime, peer, act, workflow, tenant, as) {
+    serve(RUN_PAUSE, async function* (runtime: ActorRuntime, peer, act, workflow, tenant, as, id) {
       const { servePause } = await import('./serve-runs.ts')
-      yield await servePause(runtime, peer, { act, workflow, tenant, as })
+      yield await servePause(runtime, peer, { act, workflow, tenant, as, id })
     }),
     serve(RUN_QUEUE, async (runtime: ActorRuntime, _peer, workflow) => {
       const { serveQueue } = await import('./serve-runs.ts')

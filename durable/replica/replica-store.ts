@@ -152,7 +152,10 @@ export class ReplicaStore {
     if (this.schema === undefined) return
     // The connection logs its own warnings.
     const logged = [...this.#reviewed, ...this.schema.connectionWarnings()]
-    this.#reviewed = await reviewStore(this.schema, this.#meshName())
+    const ofStore = await reviewStore(this.schema, this.#meshName())
+    // A hosted database may hide the views of its sessions.
+    const ofVacuum = await this.schema.vacuumWarning?.().catch(() => undefined)
+    this.#reviewed = ofStore.concat(ofVacuum ?? [])
     for (const warning of this.#reviewed) if (!logged.includes(warning)) areaLog('store').warn(warning)
     // A hosted database may hide that view. `doctor` then says nothing about standbys.
     this.standby = await this.schema.standby?.().catch(() => undefined)

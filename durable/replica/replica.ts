@@ -40,9 +40,9 @@ import type { Store, StoredRow, StoreWrite } from '../store/store.ts'
 import { readNews } from '../timers/notices.ts'
 import type { Scheduler } from '../timers/scheduler.ts'
 import { Timers } from '../timers/timers.ts'
-import { storeRefusal } from '../transaction/batches.ts'
+import { STALE, storeRefusal } from '../transaction/batches.ts'
 import { rowOf } from '../transaction/cache.ts'
-import { type Call, callOf, withCheckedArguments } from '../transaction/call.ts'
+import { type Call, callOf, type Receipt, withCheckedArguments } from '../transaction/call.ts'
 import { Calls } from '../transaction/calls.ts'
 import { ABANDON_AT_STOP_MS } from '../transaction/function-run.ts'
 import { KindCounts } from '../transaction/kind-counts.ts'
@@ -234,10 +234,11 @@ export class Replica {
         this.#refuse(kind, user) ??
         this.#refuseForClock() ??
         (isRepeat ? undefined : purger.refuseEarly(receipt!.expires))
-      // A plain start spares the look-up: of two, only one counts in either order.
+      // A plain start spares the look-up, because the store refuses its commit while the run has requests.
       if (name !== 'start' && this.#hasInbox(kind)) refusal ??= await this.#catchUp(kind, key)
       const checked = refusal === undefined ? withCheckedArguments(call) : call
-      const reply = refusal ?? (await this.#calls.serve(checked instanceof Promise ? await checked : checked))
+      let reply = refusal ?? (await this.#calls.serve(checked instanceof Promise ? await checked : checked))
+      if (name === 'start' && reply === STALE) reply = (await this.#catchUp(kind, key)) ?? STALE
       // An earlier attempt may have committed unnoticed, if the store's answer was lost.
       if (isRepeat) this.#watches.noteCommit(call.path)
       if (isAnswer(reply) && reply[1] === true) this.#passStart(call)
@@ -334,6 +335,11 @@ export class Replica {
   /** Why this replica must not write a kind's rows now. */
   refusalOf(kind: Kind): Refusal | undefined {
     return this.#refuseForStore(kind)
+  }
+
+  /** A receipt that keeps a late attempt of an operator's change from committing again. */
+  receiptFor(id: string): Receipt {
+    return { id, expires: this.#replicaStore.purger.now() + IDEMPOTENT_MS }
   }
 
   /** Forgets a row that was deleted in the store, and tells its watchers and its usual replica. */

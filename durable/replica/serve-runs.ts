@@ -41,6 +41,8 @@ interface RetryCall extends Omit<RepairRequest, 'act'> {
 interface PauseRequest extends Pick<RepairRequest, 'workflow' | 'as'> {
   readonly act: PauseAct
   readonly tenant: unknown
+  /** Release 0.6.0 sends none. */
+  readonly id: string | undefined
 }
 
 export async function serveTree(
@@ -115,17 +117,18 @@ export async function servePause(
   peer: string,
   request: PauseRequest,
 ): Promise<Reply<string | null>> {
-  const { act, workflow, tenant, as } = request
+  const { act, workflow, tenant, as, id = newId() } = request
   if (tenant !== null && typeof tenant !== 'string') throw new InvalidArgument('a tenant is a string, or null for all')
   const kind = kinds.get(workflow)!
   const { pauses } = runsOf(runtime, workflow).queueOf(kind)
-  const refusal = replicaOf(runtime, workflow).refusalOf(kind)
+  const replica = replicaOf(runtime, workflow)
+  const refusal = replica.refusalOf(kind)
   if (refusal !== undefined) return refusal
   recordAct(runtime, peer, as, `${workflow}#$${act}${tenant === null ? '' : ` ${JSON.stringify(tenant)}`}`)
   try {
     const old = act === 'pause' ? await untilCancelled(currentScope(), pauses.findOldReplica()) : undefined
     if (old !== undefined) return [whyNoPauses(old.portal)]
-    await untilCancelled(currentScope(), pauses[act](tenant ?? undefined))
+    await untilCancelled(currentScope(), pauses[act](tenant ?? undefined, replica.receiptFor(`p${id}`)))
     return [null]
   } catch (error) {
     if (!(error instanceof StoreFailed)) throw error

@@ -5,7 +5,7 @@ import type { RunSql } from './clients.ts'
 import type { StorePlace } from './store-place.ts'
 
 /** Calls the function with its arguments after the first two, and returns its answer. */
-export type StoreFunction = (...args: (string | Uint8Array)[]) => Promise<string>
+export type StoreFunction = ((...args: (string | Uint8Array)[]) => Promise<string>) & { readonly transactionId: string }
 
 type FunctionName = 'request' | 'once'
 
@@ -21,15 +21,17 @@ export async function bindFunction(run: RunSql, place: StorePlace, name: Functio
     return checkAnswer(answer, place, name)
   }
   const transactionId = await select(probe(place.schema, name))
-  return async (...args) =>
+  const call = async (...args: (string | Uint8Array)[]): Promise<string> =>
     await select(`${place.schema}.${name}(${[place.id, transactionId, ...args].map(literal).join(', ')})`)
+  return Object.assign(call, { transactionId })
 }
 
 /** An expression that gives the transaction's id, or else what is missing. An error would abort the transaction. */
 function probe(schema: string, name: FunctionName): string {
   const namespace = `to_regnamespace('${schema}')`
   const fn = `to_regproc('${schema}.${name}')`
-  return `case when ${namespace} is null then 'other-store'
+  return `case when current_setting('transaction_read_only') = 'on' then 'read-only'
+    when ${namespace} is null then 'other-store'
     when not has_schema_privilege(${namespace}, 'usage') then 'no-right'
     when ${fn} is null then 'no-function'
     when not has_function_privilege(${fn}, 'execute') then 'no-right'
@@ -50,6 +52,10 @@ function checkAnswer(answer: unknown, { schema, description }: StorePlace, name:
     case 'no-transaction':
       throw new InvalidArgument(
         "the given client is in no transaction: send 'begin' on one connection first, and await this call before the commit",
+      )
+    case 'read-only':
+      throw new InvalidArgument(
+        "the transaction is read-only, as on a standby: begin one on the primary, without 'read only'",
       )
     case 'other-store':
       throw new GreenroomError(

@@ -41,6 +41,8 @@ export interface StoreSchema extends AsyncDisposable {
   recordMesh(name: string, time: number): Promise<void>
   /** How the server is replicated. SQLite has no standbys. */
   standby?(): Promise<EntityStats['standby']>
+  /** Names a transaction that has held PostgreSQL's vacuum up for long. */
+  vacuumWarning?(): Promise<string | undefined>
   /** What applications' transactions have inserted. Only PostgreSQL lets them. */
   inbox?(storeId: string): Promise<StoredInbox>
   /** Takes the functions that run with their owner's rights away from PUBLIC. Returns a warning if it may not. */

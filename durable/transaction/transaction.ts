@@ -28,6 +28,7 @@ import {
   toBytes,
   unpack,
 } from '../store/format.ts'
+import { REQUEST_ID, REQUEST_NAME } from '../store/inbox.ts'
 import type { StoredFields } from '../store/store-queries.ts'
 import type { StoredTimer, StoreWrite, TimerEntry } from '../store/store.ts'
 import { packCall, type StoredCall } from '../store/stored-call.ts'
@@ -207,6 +208,19 @@ export class Transaction implements Self<unknown> {
     self.#starts ??= self.#openStarts()
     const order = self.#starts.next(workflow, mode, self.now)
     Transaction.sendTo(self, workflow, key, startCall(args, order === undefined ? origin : { ...origin, order }, mode))
+  }
+
+  /** Stores a request to this row's run, as an application's transaction does. */
+  static addRequest(given: Self<unknown>, number: string, items: readonly unknown[]): void {
+    const self = given as Transaction
+    const page = self.#schedule(self.#turn.of.path, REQUEST_NAME + number, 0, {
+      name: '$page',
+      args: items,
+      version: 0,
+    })
+    const id = `${REQUEST_ID}${self.#kind.name}/${number}`
+    self.#sends ??= []
+    self.#sends.push(withStatus({ ...page, id }, { type: 'page', lastError: '' }))
   }
 
   /** The place of this call among its caller's starts, if it has one. */

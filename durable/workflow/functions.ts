@@ -29,10 +29,10 @@ const OF_RUNS: Handlers<RunRow, RunMessages> = {
   signal: requests.signal,
   cancel: requests.cancel,
   $begin: starts.begin,
-  $beginWith: starts.begin,
+  $beginWith: asSend(starts.begin),
   $request: applyRequest,
   $succeed: starts.succeed,
-  $stop: requests.stop,
+  $stop: asSend(requests.stop),
   $tell: requests.tell,
   $childEnded: requests.childEnded,
   $retry: async (...args) => await (await import('./retry/retry.ts')).retry(...args),
@@ -78,6 +78,15 @@ export function applyMessage(kind: Kind, host: RunHost, self: Self<unknown>, mes
   const lookUp = mayTimeOut ? host.hasRequests?.(row.path) : undefined
   if (lookUp === undefined) return applyToRun(row, message)
   return lookUp.then((hasRequests) => (hasRequests ? postponeTimer(row) : applyToRun(row, message)))
+}
+
+/** Notes a send's replacement or cancel. Sends do not wait for a run's requests, so an older request may follow. */
+function asSend<Args extends unknown[]>(handler: (row: RunRow, ...args: Args) => void): typeof handler {
+  return (row, ...args) => {
+    const before = row.run.decidedAt
+    handler(row, ...args)
+    if (row.run.decidedAt !== before) row.run.sentAt = row.run.decidedAt
+  }
 }
 
 function applyToRun(row: RunRow, message: Message): unknown {

@@ -9,7 +9,9 @@ import { pathOf } from '../store/format.ts'
 import type { StoreClock } from '../store/store-clock.ts'
 import { type Store, StoreFailed } from '../store/store.ts'
 import { Loads } from '../transaction/batches.ts'
+import type { Receipt } from '../transaction/call.ts'
 import type { Calls } from '../transaction/calls.ts'
+import { newId } from '../transaction/turn.ts'
 import type { LoadTimer } from './journal.ts'
 import type { ArgumentsOf, MessageName, ResultOf } from './messages.ts'
 import { isRun, newRun, type Run } from './run.ts'
@@ -35,7 +37,7 @@ export function decodeRun(state: Uint8Array | undefined): Run {
   return isRun(decoded) ? decoded : newRun()
 }
 
-/** A replica's own calls and loads for runs. They need no receipts, because a fence or the row's status shows a repeat. */
+/** A replica's own calls and loads for runs. Most need no receipts, because a fence or the row's status shows a repeat. */
 export class LocalCalls {
   readonly #actor: CancelScope
   /** A stopping actor still commits a step that has finished. */
@@ -65,13 +67,14 @@ export class LocalCalls {
     return this.retrying(this.#actor, () => this.callOnce(ref, name, ...args))
   }
 
-  /** Runs a message's handler on this replica, and commits. @throws StoreFailed, or what the function throws */
+  /** Runs a message's handler on this replica, and commits. Of the calls with one `receipt`, only the first runs. @throws StoreFailed, or what the function throws */
   async callOnce<Name extends MessageName>(
-    { kind, key, path }: RunRef,
+    { kind, key, path, receipt }: RunRef & { readonly receipt?: Receipt },
     name: Name,
     ...args: ArgumentsOf<Name>
   ): Promise<ResultOf<Name>> {
-    const call = { kind, key, path, name, args, callId: '', lastRun: 0, chain: [] }
+    const receipts = receipt && { receipt: { ...receipt, id: newId() }, idReceipt: receipt }
+    const call = { kind, key, path, name, args, callId: '', lastRun: 0, chain: [], ...receipts }
     for (let refusals = 0; ; refusals++) {
       // After a jump of the clock, the commit's timers and sends would get a wrong time.
       if (this.#clock.isInDoubt) await this.#clock.settle()

@@ -147,7 +147,9 @@ interface Starts {
   isStarting?: true
   successor?: Successor
   /** The ticket of the newest replacement or cancel. A replacement that was sent before it is outdated. */
-  decidedAt?: number
+  decidedAt?: number | undefined
+  /** The last `decidedAt` that a send has set. */
+  sentAt?: number | undefined
 }
 
 /** Its place in its workflow's queue. */

@@ -140,9 +140,9 @@ function startAfterEnd(row: RunRow, { args, origin, dueAt, hasCaller }: Required
 
 /** Deletes an ended run for the next. An erase must still find its children. */
 function clear(row: RunRow): void {
-  const { decidedAt, workflows } = row.run
+  const { decidedAt, sentAt, workflows } = row.run
   row.delete()
-  Object.assign(row.run, { decidedAt, workflows, isCounted: false })
+  Object.assign(row.run, { decidedAt, sentAt, workflows, isCounted: false })
 }
 
 /** Starts a run that is new or has not begun, or ends it if a cancel has come first. */

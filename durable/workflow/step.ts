@@ -163,7 +163,7 @@ export class StepAttempt {
       // A lazy thenable, such as a query, then begins in the step's scope too.
       const returned = inContextCopy(() => turn.run(() => Promise.resolve(fn(this.#step()))))
       const value = await Promise.race([returned, abandoned.promise])
-      this.#once?.checkUse()
+      if (this.#once !== undefined) await this.#once.checkUse()
       return { value }
     } catch (error) {
       return { error: this.#limit.explain(error) }

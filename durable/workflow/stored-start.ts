@@ -35,7 +35,7 @@ export async function* pagesWithStarts(store: Store, workflow: string): AsyncGen
 /** @throws StoreFailed */
 export async function workflowsWithRequests(store: Store): Promise<string[]> {
   const inbox = await schemaOf(store)?.inbox?.(store.id)
-  return (await inbox?.heads())?.map(({ workflow }) => workflow) ?? []
+  return (await inbox?.heads())?.heads.map(({ workflow }) => workflow) ?? []
 }
 
 /** Returns undefined unless a timer starts a run that its row does not show yet. */

@@ -21,7 +21,7 @@ export class PlayStore {
   async hasRequests(): Promise<boolean> {
     const { schema, store } = replicaHere()
     const inbox = await schema!.inbox!(store.id)
-    return (await inbox.heads()).length > 0
+    return (await inbox.heads()).heads.length > 0
   }
 
   /** @param from the URLs of modules from which `pg` is resolved @throws StoreFailed */

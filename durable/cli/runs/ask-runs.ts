@@ -238,10 +238,11 @@ export async function changePause(
   workflow: string,
   tenant: string | null,
 ): Promise<string | null> {
+  const id = crypto.randomUUID()
   let asked: Portal | undefined
   const change = async (portal: Portal): Promise<string | null> => {
     asked = portal
-    const [reply] = await Array.fromAsync(askStream(portal, RUN_PAUSE, act, workflow, tenant, operatorName()))
+    const [reply] = await Array.fromAsync(askStream(portal, RUN_PAUSE, act, workflow, tenant, operatorName(), id))
     if (reply !== undefined && isAnswer(reply)) return read(shape.nullable(shape.string), reply[0], portal)
     throw new Error(read(shape.string, reply?.message, portal))
   }

@@ -1,4 +1,4 @@
-// Migration 5: the functions that run in an application's own transactions. A migration never changes, so this file spells
+// Migrations 5 and 6: the functions that run in an application's own transactions. A migration never changes, so this file spells
 // out its names and limits. store/inbox.ts has the same names.
 
 /** They run with their owner's rights, so no caller may put a function or an operator in their way. */
@@ -9,20 +9,32 @@ const REQUEST_START = '92a5247061676592cb'
 
 /** @param schema its quoted name */
 export function applicationFunctions(schema: string): string {
+  const number = `nextval('${schema}.request_numbers')`
   return `
 -- It begins at the present microsecond, so that requests which are imported from an older store come first.
 create sequence ${schema}.request_numbers;
 do $$ begin perform setval('${schema}.request_numbers', (extract(epoch from now()) * 1000000)::bigint); end $$;
-${startFunction(schema)}
-${requestFunction(schema)}
+${startFunction(schema, 'create', number)}
+${requestFunction(schema, 'create', number)}
 ${onceFunction(schema)}
 revoke all on function ${schema}.start, ${schema}.request, ${schema}.once from public;`
 }
 
-function startFunction(schema: string): string {
+/**
+ * Logical replication copies no sequence, so the copy's begins at 1, below the numbers of the waiting requests. These
+ * functions move such a sequence to the present microsecond. They keep the rights of those that they replace.
+ */
+export function renumberingFunctions(schema: string): string {
+  const sequence = `'${schema}.request_numbers'`
+  const number = `(select case when drawn > 1e15 then drawn
+      else setval(${sequence}, (extract(epoch from clock_timestamp()) * 1000000)::bigint) end from nextval(${sequence}) drawn)`
+  return startFunction(schema, 'create or replace', number) + requestFunction(schema, 'create or replace', number)
+}
+
+function startFunction(schema: string, create: string, number: string): string {
   const refuse = (message: string): string => `raise '${message}' using errcode = 'invalid_parameter_value';`
   return `
-create function ${schema}.start(workflow text, key text, args jsonb default '[]') returns void ${DEFINER} as $$
+${create} function ${schema}.start(workflow text, key text, args jsonb default '[]') returns void ${DEFINER} as $$
 declare
   escaped text = replace(key, chr(1), chr(1) || chr(2));
   payload bytea = convert_to(args::text, 'UTF8');
@@ -39,16 +51,16 @@ begin
   if length(payload) > 1000000 then
     ${refuse('greenroom: args have over 1000000 bytes: store them in a table, and pass their key')}
   end if;
-  ${insertRequest(schema, "workflow || '/' || escaped", 'text')}
+  ${insertRequest(schema, number, "workflow || '/' || escaped", 'text')}
 end $$;`
 }
 
-function requestFunction(schema: string): string {
+function requestFunction(schema: string, create: string, number: string): string {
   return `
-create function ${schema}.request(store text, xact text, run text, payload bytea) returns text ${DEFINER} as $$
+${create} function ${schema}.request(store text, xact text, run text, payload bytea) returns text ${DEFINER} as $$
 begin
   ${checks(schema)}
-  ${insertRequest(schema, 'run', 'bytes')}
+  ${insertRequest(schema, number, 'run', 'bytes')}
   return 'done';
 end $$;`
 }
@@ -84,11 +96,11 @@ function checks(schema: string): string {
   if exists (select from ${schema}.meta where id <> store) then return 'other-store'; end if;`
 }
 
-/** Its page has the time in microseconds since 1970, and `payload`. @param path an expression */
-function insertRequest(schema: string, path: string, payloadType: 'text' | 'bytes'): string {
+/** Its page has the time in microseconds since 1970, and `payload`. `number` and `path` are expressions. */
+function insertRequest(schema: string, number: string, path: string, payloadType: 'text' | 'bytes'): string {
   const tag = payloadType === 'text' ? 'db' : 'c6'
   return `declare
-    number text = lpad(nextval('${schema}.request_numbers')::text, 19, '0');
+    number text = lpad(${number}::text, 19, '0');
     target text = ${path};
     page bytea = decode('${REQUEST_START}', 'hex') || float8send(round(date_part('epoch', clock_timestamp()) * 1000000))
       || decode('${tag}', 'hex') || int4send(length(payload)) || payload;

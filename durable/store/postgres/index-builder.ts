@@ -21,12 +21,12 @@ const FIND_BLOCKER = `
     and database = (select oid from pg_database where datname = current_database())
   order by granted desc, xact_start limit 1`
 
-interface Blocker {
+export interface Session {
   /** 0 for a prepared transaction. */
   readonly pid: number
   readonly user: string | null
   readonly application: string | null
-  readonly seconds: number | null
+  readonly seconds?: number | null
 }
 
 /** Creates and drops the indexes and views of fields, on a connection that may wait for hours. */
@@ -100,14 +100,17 @@ export class IndexBuilder {
 
   async #describeBlocker(): Promise<string | undefined> {
     const { name, pool } = this.#schema
-    const [blocker] = await pool.query<Blocker>(FIND_BLOCKER, [`${name}.entities`])
-    if (blocker === undefined) return undefined
-    const { pid, user, application, seconds } = blocker
-    if (pid === 0) return 'the build waits for a prepared transaction: find it in pg_prepared_xacts, and end it'
-    const facts = [`process ${pid}`]
-    if (user) facts.push(`user ${JSON.stringify(user)}`)
-    if (application) facts.push(`application ${JSON.stringify(application)}`)
-    if (seconds !== null) facts.push(`open for ${seconds} s`)
-    return `the build waits for a transaction (${facts.join(', ')}): let it end, or run select pg_terminate_backend(${pid})`
+    const [blocker] = await pool.query<Session>(FIND_BLOCKER, [`${name}.entities`])
+    return blocker && `the build waits for ${describeSession(blocker)}`
   }
+}
+
+/** Names a transaction that something waits for, and the way to end it. */
+export function describeSession({ pid, user, application, seconds = null }: Session): string {
+  if (pid === 0) return 'a prepared transaction: find it in pg_prepared_xacts, and end it'
+  const facts = [`process ${pid}`]
+  if (user) facts.push(`user ${JSON.stringify(user)}`)
+  if (application) facts.push(`application ${JSON.stringify(application)}`)
+  if (seconds !== null) facts.push(`open for ${seconds} s`)
+  return `a transaction (${facts.join(', ')}): let it end, or run select pg_terminate_backend(${pid})`
 }

@@ -1,5 +1,5 @@
 import type { Migration } from '../migrations.ts'
-import { applicationFunctions } from './application-functions.ts'
+import { applicationFunctions, renumberingFunctions } from './application-functions.ts'
 
 /** Only ever append to this list, and never change the SQL that its functions return. @param schema the quoted name of the store's schema */
 export function postgresMigrations(schema: string): readonly Migration[] {
@@ -36,6 +36,12 @@ ${fasterApply(schema, WITH_FIELDS)}`,
       isBreaking: false,
       summary: "lets an application's transactions reach runs",
       sql: applicationFunctions(schema),
+    },
+    {
+      number: 6,
+      isBreaking: false,
+      summary: 'keeps the order of requests after logical replication',
+      sql: renumberingFunctions(schema),
     },
   ]
 }

@@ -1,8 +1,10 @@
 // The store in Postgresql. A commit is one statement, so a replica that freezes holds no lock.
 import { type BulkStore, type DumpEntry, existsAlready, STORE_PAGE_BYTES } from '../format.ts'
+import { yieldsToRequests } from '../inbox.ts'
 import { lazyFields } from '../lazy-fields.ts'
 import { migrate, SCHEMA, type StoreSchema } from '../migrations.ts'
 import { type StoredTimer, StoreFailed, type StoreResult, type StoreWrite } from '../store.ts'
+import { prefixRange } from '../text-order.ts'
 import { hasLongFields, isRefusedByIndex } from './long-fields.ts'
 import { PostgresSchema } from './schema.ts'
 import { statementsFor, tablesIn } from './sql.ts'
@@ -11,6 +13,8 @@ import { statementsFor, tablesIn } from './sql.ts'
 const COMMIT_WRITES = 256
 /** No row has this revision, so a load with it always counts as news. */
 const UNKNOWN_REV = -1
+/** No kind's name begins with this character. */
+const AFTER_ALL_PATHS = '\u{10ffff}'
 
 const TYPES = ['entity', 'timer', 'receipt'] as const
 
@@ -60,7 +64,7 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
       if (writes.length === 1 && (await tryAlone(writes[0]!))) return [writes[0]!.path]
       const slice = new Slice()
       for (const write of writes) slice.add(write)
-      const [row] = await ask<{ refused: string[] }>(slice.hasFired ? sql.commitFired : sql.commit, ...slice.values())
+      const [row] = await ask<{ refused: string[] }>(slice.isFenced ? sql.commitFired : sql.commit, ...slice.values())
       const refused = new Set(row!.refused)
       return slice.paths.filter((path) => !refused.has(path))
     } catch (error) {
@@ -122,7 +126,8 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
       const swapped = await ask<{ id: string }>(sql.swapTimers, JSON.stringify(rows), mustSync)
       return swapped.map((row) => row.id)
     },
-    list: async (prefix, after = '') => await ask(sql.list, prefix, after),
+    list: async (prefix, after = '') =>
+      await ask(sql.list, prefix, after, prefix === '' ? AFTER_ALL_PATHS : prefixRange(prefix).to),
     purge: async (before) => (await ask<{ count: number }>(sql.purge, whole(before)))[0]!.count,
     ...fields,
     eraseTimers: async ({ from, to }) => await ask(sql.eraseTimers, from, to),
@@ -217,10 +222,11 @@ class Slice {
   readonly #timed: object[] = []
   readonly #withFields: StoreWrite[] = []
   readonly #fired: StoreWrite['fired'][] = []
+  readonly #yields: boolean[] = []
   readonly #bytes = new Bytes()
 
-  get hasFired(): boolean {
-    return this.#fired.some((timer) => timer !== undefined)
+  get isFenced(): boolean {
+    return this.#fired.some((timer) => timer !== undefined) || this.#yields.includes(true)
   }
 
   add(write: StoreWrite): void {
@@ -228,6 +234,7 @@ class Slice {
     const state = this.#bytes.add(write.state)
     this.paths.push(path)
     this.#fired.push(write.fired)
+    this.#yields.push(yieldsToRequests(write))
     if (write.fields !== undefined) this.#withFields.push(write)
     this.#rows.push([base, rev, version, state.at, state.size])
     for (const { id, expires, result } of write.receipts) {
@@ -237,7 +244,7 @@ class Slice {
     this.#timed.push(...timerChanges(write, this.#bytes))
   }
 
-  /** The arguments of the function `apply`, and then the names and ids of the fired timers, if there are any. */
+  /** The arguments of the function `apply`, and then those of the fences, if there are any. */
   values(): unknown[] {
     const timed = JSON.stringify([...fieldsEntry(this.#withFields), ...this.#timed])
     const ofApply = [
@@ -247,8 +254,8 @@ class Slice {
       timed,
       this.#bytes.join(),
     ]
-    if (!this.hasFired) return ofApply
-    return [...ofApply, this.#fired.map((timer) => timer?.name), this.#fired.map((timer) => timer?.id)]
+    if (!this.isFenced) return ofApply
+    return [...ofApply, this.#fired.map((timer) => timer?.name), this.#fired.map((timer) => timer?.id), this.#yields]
   }
 }
 
@@ -264,7 +271,7 @@ function valuesOfOne(write: StoreWrite): unknown[] {
   ])
   const cause =
     fired === undefined
-      ? receipts.flatMap(({ id, expires }) => [id, expires, result.at, result.size])
+      ? receipts.flatMap(({ id, expires }) => [id, expires, result.at, result.size, yieldsToRequests(write)])
       : [fired.name, fired.id]
   return [path, base, rev, version, state.size, timed, bytes.join(), ...cause]
 }

@@ -82,6 +82,7 @@ export class PostgresSchema implements StoreSchema {
       '',
       `grant usage on schema ${this.name} to ${role};`,
       `grant select, insert, update, delete on ${tables.join(', ')} to ${role};`,
+      `grant select on ${this.name}.request_numbers to ${role};`,
       `grant execute on function ${functions.join(', ')} to ${role};`,
       'commit;',
     ].join('\n')
@@ -129,6 +130,14 @@ export class PostgresSchema implements StoreSchema {
     if ((await this.#openFunctions()) !== '') return [`${problem}: have their owner run '${revoke}', and ${grant}`]
     areaLog('store').warn(`${problem}, as after a restore with --no-acl. They are now closed: ${grant}`)
     return []
+  }
+
+  async vacuumWarning(): Promise<string | undefined> {
+    const { findVacuumBlocker } = await import('./vacuum.ts')
+    const blocker = await findVacuumBlocker(this.pool)
+    return (
+      blocker && `the store ${this.location} keeps its dead rows and gets slower, because vacuum waits for ${blocker}`
+    )
   }
 
   connectionWarnings(): readonly string[] {

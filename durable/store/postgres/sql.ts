@@ -3,6 +3,7 @@
 // A plan is kept, and may have been made for empty tables. So rows are looked up by their keys alone, and never joined.
 // Results name their columns, because a prepared statement fails if a migration adds one to its result.
 import { ERASE_SLICE, PURGE_SLICE, PURGE_STEP_MS, STORE_FORMAT, STORE_PAGE, STORE_PAGE_BYTES } from '../format.ts'
+import { REQUEST_NAME } from '../inbox.ts'
 import { DUE_BOUNDS } from '../timer-status.ts'
 
 /**
@@ -13,6 +14,8 @@ export const DURABLE = `concat(
   case when current_setting('synchronous_commit') in ('off', 'local') then set_config('synchronous_commit', 'on', true) end,
   case when current_setting('client_min_messages') = 'error' then set_config('client_min_messages', 'warning', true) end)`
 
+// No character of a workflow's name or of a number comes after a tilde.
+export const HAS_REQUEST_NAME: string = `name > '${REQUEST_NAME}' and name < '${REQUEST_NAME}~'`
 const TIMER = 'path, name, id, due, attempts, error'
 // Behind a pooler the planner has no settings of ours. If it expects few rows, it sorts a whole backlog for each page. It
 // takes this form of the filter to keep all rows, and an unknown limit to need only the first, and so reads the index.
@@ -55,7 +58,7 @@ export function statementsFor(schema: string, isReader: boolean): Statements {
   const commit = (bases: string): string => `
     select array_to_json(${schema}.apply($2, ${bases}, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14)) refused, ${DURABLE}
     where ${isStore} and ${awaitStandby(schema, 'true')}`
-  const rows = `select * from ${schema}.entities where path >= $2 and path > $3`
+  const rows = `select * from ${schema}.entities where path >= $2 and path > $3 and path < $4`
   return {
     load: `${loadedRows(schema)}
       select rev, version, state, receipt, (select purged from ${schema}.meta) purged, ${TIMER}, body from loaded
@@ -65,7 +68,7 @@ export function statementsFor(schema: string, isReader: boolean): Statements {
     commitCall: commitOne(
       schema,
       `array[$2], array[$9], array[$10::bigint], array[$11::integer], array[$12::integer]`,
-      'true',
+      `(not $13 or ${hasNoRequest(schema, '$2')})`,
     ),
     commitTimer: commitOne(
       schema,
@@ -85,7 +88,7 @@ export function statementsFor(schema: string, isReader: boolean): Statements {
       where ${isStore} and path = $2 and name = $3 and id = $4`,
     swapTimers: swapTimers(schema),
     list: `${page(rows, 'path, rev, version, state', 'state', 'path', `${isStore} and ${confirmedIf('true')}`)}
-      and starts_with(path, $2) order by path`,
+      order by path`,
     purge: purge(schema),
     eraseTimers: `delete from ${schema}.timers where ctid = any(array(
         select ctid from ${schema}.timers where path >= $2 and path < $3 order by path, name ${FIRST_PAGE} for update))
@@ -147,12 +150,20 @@ function loadedRows(schema: string): string {
       from (select *, sum(${size}) over (order by n) - (${size}) as before from asked) sized where before <= ${STORE_PAGE_BYTES})`
 }
 
-/** The bases of the writes. One whose fired timer ($15, $16) is not in the store gets a base that no row has. */
+function hasNoRequest(schema: string, path: string): string {
+  return `(select true from ${schema}.timers where path = ${path} and ${HAS_REQUEST_NAME} order by name limit 1) is null`
+}
+
+/**
+ * The bases of the writes. One gets a base that no row has if its fired timer ($15, $16) is not in the store, or if it yields
+ * to requests ($17) and its run has one.
+ */
 function fencedBases(schema: string): string {
   return `array(
-    select case when w.name is null or w.id = (select id from ${schema}.timers where path = w.path and name = w.name)
+    select case when (w.name is null or w.id = (select id from ${schema}.timers where path = w.path and name = w.name))
+        and (not yields or ${hasNoRequest(schema, 'w.path')})
       then base else -1 end
-    from unnest($2::text[], $3::bigint[], $15::text[], $16::text[]) with ordinality w(path, base, name, id, n) order by n)`
+    from unnest($2::text[], $3::bigint[], $15::text[], $16::text[], $17::boolean[]) with ordinality w(path, base, name, id, yields, n) order by n)`
 }
 
 /**

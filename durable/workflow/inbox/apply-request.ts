@@ -11,8 +11,9 @@ const POSTPONED_MS = 1_000
 
 /** It is async so that it is the first change of its commit. The store checks only that one's timer. */
 export async function applyRequest(row: RunRow, request: InboxRequest, stored: StartOrder): Promise<void> {
-  // A test's clock is not the database's.
-  const order: StartOrder = isClockFaked() ? [nextTicket(row.now)] : stored
+  // A start without a transaction has its caller's order. A test's clock is not the database's.
+  const ofCaller = request.type === 'start' ? request.origin?.order : undefined
+  const order: StartOrder = ofCaller ?? (isClockFaked() ? [nextTicket(row.now)] : stored)
   if (request.type === 'start') return start(row, request, { ...request.origin, order })
   if (request.type === 'signal') signal(row, request.name, request.value)
   else if (request.type === 'cancel') cancelAs(row, request.origin?.user)
@@ -36,8 +37,10 @@ export function postponeTimer(row: RunRow): void {
 
 function start(row: RunRow, { args, mode }: Extract<SqlRequest, { type: 'start' }>, origin: Origin): void {
   clearRefused(row)
-  // It counts from its commit, so nothing that has happened since its call makes it outdated.
-  if (mode?.replace === true) delete row.run.decidedAt
+  // A start that was stored before it is on its way.
+  if (row.run.isStarting === true && mode?.replace !== true) return passUnlessQueued(row, origin.order)
+  // Calls wait for committed requests, so only a send can have overtaken it.
+  if (mode?.replace === true) row.run.decidedAt = row.run.sentAt
   begin(row, args, origin, mode)
 }
 

@@ -11,6 +11,9 @@ import { Deliveries, type Delivery, type DeliveryOptions } from './deliveries.ts
 
 /** How often a replica looks for requests, with one query for all workflows. @limit Internal */
 const INBOX_POLL_MS = 250
+/** A poll that takes the server this long has passed many dead or uncommitted rows. It is repeated after a second for each millisecond, or at news. @limit Internal, with MAX_SLOW_POLL_PAUSE_MS */
+const SLOW_POLL_MS = 3
+const MAX_SLOW_POLL_PAUSE_MS = 30_000
 /** A request that a replica has seen for so long is no longer left to its key's owner, which may be frozen or too old. @limit Internal */
 const INBOX_TAKE_OVER_MS = 400
 /** A workflow whose oldest request stays for so long is named in a warning. @limit Internal */
@@ -32,7 +35,7 @@ interface Head {
 export class Inbox {
   readonly #options: InboxOptions
   readonly #deliveries: Deliveries
-  readonly #lookUps: Batcher<string, boolean>
+  readonly #lookUps: Batcher<string, string | undefined>
   readonly #log: RetryLog
   /** By workflow, so that one's backlog delays no other. */
   readonly #drains = new Map<string, BackgroundTask>()
@@ -40,11 +43,13 @@ export class Inbox {
   readonly #seen = new Map<string, ReadonlyMap<string, number>>()
   /** By workflow, for those that this replica does not serve. */
   #heads = new Map<string, Head>()
+  /** By `performance.now()`. Until then, a poll first asks whether there are news. */
+  #quietUntil = 0
 
   constructor(options: InboxOptions) {
     this.#options = options
     this.#deliveries = new Deliveries(options)
-    this.#lookUps = new Batcher((paths) => options.stored.hasRequests(paths))
+    this.#lookUps = new Batcher((paths) => options.stored.lastRequests(paths))
     this.#log = new RetryLog(options.scope)
   }
 
@@ -65,22 +70,28 @@ export class Inbox {
   }
 
   /** @throws StoreFailed */
-  readonly hasRequests = async (path: string): Promise<boolean> => await this.#lookUps.ask(path)
+  readonly hasRequests = async (path: string): Promise<boolean> => (await this.#lookUps.ask(path)) !== undefined
 
   warnings(): string[] {
     return [...this.#heads.values()].flatMap(({ warning }) => warning ?? [])
   }
 
   async #catchUp(path: string): Promise<undefined> {
-    if (!(await this.#lookUps.ask(path))) return
+    if (!(await this.hasRequests(path))) return
     const requests = await this.#options.stored.ofRun(path)
     const deliveries = requests.map((request) => ({ request }))
     await this.#deliveries.deliver(path, deliveries)
   }
 
   async #poll(): Promise<number> {
-    const heads = await this.#options.stored.heads()
+    const { stored } = this.#options
+    if (performance.now() < this.#quietUntil && !(await stored.mayHaveNews([...this.#drains.keys()])))
+      return INBOX_POLL_MS
+    this.#quietUntil = 0
+    const { heads, ms } = await stored.heads()
     const unserved = heads.filter(({ workflow }) => !this.#drains.has(workflow))
+    if (ms >= SLOW_POLL_MS && unserved.length === heads.length)
+      this.#quietUntil = performance.now() + Math.min(1_000 * ms, MAX_SLOW_POLL_PAUSE_MS)
     this.#heads = new Map(unserved.map(({ workflow, id }) => [workflow, this.#followHead(workflow, id)]))
     for (const { workflow } of heads) this.#drains.get(workflow)?.wake()
     return INBOX_POLL_MS

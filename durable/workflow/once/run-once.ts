@@ -6,6 +6,7 @@ import type { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
 import { fromBytes, toBytes } from '../../store/format.ts'
+import { ONCE_NAME } from '../../store/inbox.ts'
 import { packCall, unpackCall } from '../../store/stored-call.ts'
 import { encodeValue } from '../journal.ts'
 import { decodeRun } from '../local-calls.ts'
@@ -34,16 +35,29 @@ export interface OnceOutcome {
   readonly value: unknown
   /** Whether the value was stored already, so that the function has not run. */
   readonly wasStored: boolean
+  readonly transactionId: string
 }
 
 type Act = (act: 'claim' | 'store' | 'release', ...result: Uint8Array[]) => Promise<string>
 
-export async function runOnce(attempt: OnceAttempt, transaction: unknown, fn: () => unknown): Promise<OnceOutcome> {
+/**
+ * Returns undefined, and runs nothing, while another transaction is still open.
+ *
+ * @param earlier the id of that one, for which the claim would wait for ever
+ */
+export async function runOnce(
+  attempt: OnceAttempt,
+  transaction: unknown,
+  fn: () => unknown,
+  earlier: string | undefined,
+): Promise<OnceOutcome | undefined> {
   const run = sqlRunnerOf(transaction)
-  const act = await bindActs(attempt, run)
+  const { act, transactionId } = await bindActs(attempt, run)
+  if (earlier !== undefined && earlier !== transactionId && (await isOpen(run, earlier))) return undefined
   const [verdict, base64] = (await act('claim')).split(' ')
   const bytes = base64 ? Buffer.from(base64, 'base64') : undefined
-  if (verdict === 'found') return { value: valueOf(attempt, storedResult(attempt, bytes)), wasStored: true }
+  if (verdict === 'found')
+    return { value: valueOf(attempt, storedResult(attempt, bytes)), wasStored: true, transactionId }
 
   await run(SAVEPOINT)
   try {
@@ -51,18 +65,31 @@ export async function runOnce(attempt: OnceAttempt, transaction: unknown, fn: ()
     const result = encodeResult(attempt, await fn())
     await act('store', result)
     await run(`release ${SAVEPOINT}`)
-    return { value: valueOf(attempt, result), wasStored: false }
+    return { value: valueOf(attempt, result), wasStored: false, transactionId }
   } catch (error) {
     await undo(run, act)
     throw error
   }
 }
 
-async function bindActs({ scope, path, id }: OnceAttempt, run: RunSql): Promise<Act> {
+/** Whether the store has the result of an attempt's `once`. It waits through an outage. */
+export async function isCommitted({ scope, path, id }: OnceAttempt): Promise<boolean> {
+  const { calls } = hostOf(scope)
+  return (await calls.retrying(scope, async () => await calls.loadTimer({ path, name: ONCE_NAME + id }))) !== undefined
+}
+
+async function isOpen(run: RunSql, transactionId: string): Promise<boolean> {
+  const [status] = await run(`select pg_xact_status('${transactionId}') as answer`)
+  return status === 'in progress'
+}
+
+async function bindActs({ scope, path, id }: OnceAttempt, run: RunSql): Promise<{ act: Act; transactionId: string }> {
   scope.throwIfCancelled()
   const { store, schema } = hostOf(scope)
   const once = await bindFunction(run, placeOf(store, schema), 'once')
-  return async (act, ...args) => await once(act, path, id, toBytes(packCall({ name: '$page', args, version: 0 })))
+  const act: Act = async (name, ...args) =>
+    await once(name, path, id, toBytes(packCall({ name: '$page', args, version: 0 })))
+  return { act, transactionId: once.transactionId }
 }
 
 /**

@@ -8,10 +8,9 @@ let loaded: typeof Once | undefined
 
 export class StepOnce {
   readonly #attempt: Once.OnceAttempt
-  /** The text of the first call's function. */
-  #source: string | undefined
+  /** The last call that has returned, with the text of its function. */
+  #last: (Once.OnceOutcome & { readonly source: string }) | undefined
   #isRunning = false
-  #hasReturned = false
   #misuse: InvalidArgument | undefined
 
   /** @param records the pages that the step's success deletes */
@@ -22,24 +21,31 @@ export class StepOnce {
 
   async call(transaction: unknown, fn: () => unknown): Promise<unknown> {
     if (typeof fn !== 'function') this.#refuse('has given once no function: write once(tx, () => tx.insert(…))')
-    this.#source ??= String(fn)
-    if (this.#isRunning || this.#source !== String(fn)) this.#refuseSecondCall()
+    if (this.#isRunning) this.#refuseSecondCall()
     this.#isRunning = true
     try {
       loaded ??= await import('./run-once.ts')
-      const { value, wasStored } = await loaded.runOnce(this.#attempt, transaction, fn)
-      if (wasStored && this.#hasReturned) this.#refuseSecondCall()
-      this.#hasReturned = true
-      return value
+      const [last, source] = [this.#last, String(fn)]
+      // A repeat of the same function may wait, because the server may not have noticed a lost connection yet.
+      const earlier = last?.source === source ? undefined : last?.transactionId
+      const outcome = await loaded.runOnce(this.#attempt, transaction, fn, earlier)
+      if (outcome === undefined || (outcome.wasStored && last !== undefined)) this.#refuseSecondCall()
+      this.#last = { ...outcome, source }
+      return outcome.value
     } finally {
       this.#isRunning = false
     }
   }
 
   /** Call it when the step has returned, so that no `catch` hides a write that was left out. @throws InvalidArgument */
-  checkUse(): void {
+  async checkUse(): Promise<void> {
     if (this.#misuse !== undefined) throw this.#misuse
     if (this.#isRunning) this.#refuse('has returned before its once: await it')
+    // PostgreSQL answers the commit of a failed transaction with a rollback, and no error.
+    if (this.#last?.wasStored === false && !(await loaded!.isCommitted(this.#attempt)))
+      this.#refuse(
+        'has returned although the transaction of its once has not committed: await the commit, and catch errors of SQL outside the step',
+      )
   }
 
   #refuseSecondCall(): never {

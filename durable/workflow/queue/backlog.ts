@@ -26,11 +26,15 @@ interface BacklogListener {
   postpones(request: SlotRequest, queuedAt: number): boolean
   onOpen(line: Line): void
   onChange(line: Line): void
+  /** Gets the lines that the first scan finds, in the order of their turns. */
+  onFound(line: Line): void
 }
 
 export class Backlog {
   /** By tenant. */
   readonly lines = new Map<string, Line>()
+  /** Whether the first scan has yet to reach some tenants. */
+  isInFirstScan = true
   readonly #context: QueueContext
   readonly #listener: BacklogListener
   readonly #requests = new Map<string, SlotRequest>()
@@ -43,6 +47,7 @@ export class Backlog {
   #needsScan = true
   /** The group at which the running scan goes on. */
   #scanFrom: string | undefined
+  #hasBegun = false
   #auditFrom = QUEUE_PREFIX
 
   constructor(context: QueueContext, listener: BacklogListener) {
@@ -111,6 +116,15 @@ export class Backlog {
     this.#scans.wake()
   }
 
+  /** Looks at every tenant, beginning after this one. It returns after the first that have requests. @throws StoreFailed */
+  async beginFirstScan(lastTenant: string | undefined): Promise<void> {
+    if (lastTenant !== undefined) this.#scanFrom = await this.#scanStep(groupsOf(lastTenant).lt, true)
+    // The scan from the start follows, and finds the others.
+    if (this.#scanFrom === undefined) await this.#continueScan()
+    this.#hasBegun = true
+    this.#scans.wake()
+  }
+
   /** Does one step of an endless scan. @throws StoreFailed */
   async audit(): Promise<void> {
     if (!this.isCrowded) this.#auditFrom = (await this.#scanStep(this.#auditFrom)) ?? QUEUE_PREFIX
@@ -164,20 +178,27 @@ export class Backlog {
   }
 
   async #scanAll(): Promise<void> {
-    while ((this.#needsScan || this.#scanFrom !== undefined) && this.lines.size < MAX_LINES - SCAN_ROWS) {
-      if (this.#scanFrom === undefined) this.#needsScan = false
-      this.#scanFrom ??= QUEUE_PREFIX
-      this.#scanFrom = await this.#scanStep(this.#scanFrom)
-    }
+    const hasWork = (): boolean => this.#hasBegun && (this.#needsScan || this.#scanFrom !== undefined)
+    while (hasWork() && this.lines.size < MAX_LINES - SCAN_ROWS) await this.#continueScan()
+  }
+
+  async #continueScan(): Promise<void> {
+    if (this.#scanFrom === undefined) this.#needsScan = false
+    this.#scanFrom ??= QUEUE_PREFIX
+    this.#scanFrom = await this.#scanStep(this.#scanFrom, this.isInFirstScan)
+    if (this.#scanFrom === undefined && !this.#needsScan) this.isInFirstScan = false
   }
 
   /** Reads some requests from a group on. Returns the first group after their last tenant, unless nothing is left. */
-  async #scanStep(from: string): Promise<string | undefined> {
+  async #scanStep(from: string, isFirst = false): Promise<string | undefined> {
     const lineOf = ({ tenant }: SlotRequest): Line => this.lines.get(tenant) ?? this.#open(tenant)
     return await this.#read({ gte: from, lt: `${QUEUE_PREFIX}~` }, SCAN_ROWS, (found, next) => {
       if (next !== undefined) lineOf(next).cutAt(next)
       for (const request of found) lineOf(request).add(request, this.#capacityOf(lineOf(request)))
-      for (const line of new Set(found.concat(next ?? []).map(lineOf))) this.#noteChange(line)
+      for (const line of new Set(found.concat(next ?? []).map(lineOf))) {
+        if (isFirst) this.#listener.onFound(line)
+        this.#noteChange(line)
+      }
       return next && groupsOf(next.tenant).lt
     })
   }

@@ -36,6 +36,8 @@ export class Dispatcher {
   readonly #turns = new Set<Line>()
   /** The same while no token is left for any. The lines that need one keep their places in `#turns` meanwhile. */
   readonly #turnsWithoutToken = new Set<Line>()
+  /** The lines that were waiting at the takeover, and have had no turn since. They come before all others. */
+  readonly #firstTurns = new Set<Line>()
   /** The lines that wait for one of their own slots, or for their fence. */
   readonly #blocked = new Set<Line>()
   #expiry: { readonly at: number; readonly timer: ReturnType<typeof startTimer> } | undefined
@@ -55,6 +57,7 @@ export class Dispatcher {
       postpones: host.postpones,
       onOpen,
       onChange: (line) => this.wake(line),
+      onFound: (line) => line.heldAt === undefined && this.#firstTurns.add(line),
     })
     context.scope.onCancel(() => stopTimer(this.#expiry?.timer))
   }
@@ -130,7 +133,7 @@ export class Dispatcher {
 
   /** Forgets a line that holds no slot. */
   close(line: Line): void {
-    for (const lines of [this.#turns, this.#turnsWithoutToken, this.#blocked]) lines.delete(line)
+    for (const lines of [this.#turns, this.#turnsWithoutToken, this.#firstTurns, this.#blocked]) lines.delete(line)
     this.backlog.close(line)
   }
 
@@ -138,16 +141,25 @@ export class Dispatcher {
     const { workers } = this.#context.peers
     while (this.window.hasRoom && this.holders.all.size < this.#totalAtOnce) {
       const turns = this.rates.hasToken() ? this.#turns : this.#turnsWithoutToken
-      const [line] = turns
-      if (line === undefined) return
+      const [first] = this.rates.hasToken() ? this.#firstTurns : []
+      const [line] = first === undefined ? turns : [first]
+      // A line keeps its first turn until its fence and its requests have come.
+      if (line === undefined || first?.isOpening === true) return
       const request = this.#nextOf(line)
       const worker = request && this.holders.chooseWorker(request, workers, this.#host.roomOf)
       if (request !== undefined && worker === undefined) return
       turns.delete(line)
+      if (line === first) this.#firstTurns.delete(line)
       if (request === undefined) continue
+      if (line === first || this.#isInRotation(turns)) this.window.lastTenant = line.tenant
       this.#grant(line, request, worker!)
       if (line.waiting.length > 0) turns.add(line)
     }
+  }
+
+  /** Whether a turn follows the order of all tenants. Only then may a successor go on from it. */
+  #isInRotation(turns: ReadonlySet<Line>): boolean {
+    return turns === this.#turns && !this.backlog.isInFirstScan
   }
 
   /** The request that gets a line's next slot, if its tenant's limits allow one. */
@@ -185,7 +197,8 @@ export class Dispatcher {
   }
 
   *#predict(count: number): Generator<WindowEntry> {
-    const lines = new Set([...this.#turns.values().take(count), ...this.#blocked.values().take(count)])
+    const next = [this.#firstTurns, this.#turns, this.#blocked].map((some) => some.values().take(count).toArray())
+    const lines = new Set(next.flat())
     const share = Math.ceil(count / lines.size)
     for (const { waiting } of lines) for (const request of waiting.slice(0, share)) yield this.#entryOf(request)
   }

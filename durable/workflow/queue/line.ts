@@ -29,6 +29,11 @@ export class Line {
     return this.#bound !== undefined
   }
 
+  /** Whether it waits for its fence, or for a read of its first requests. */
+  get isOpening(): boolean {
+    return this.fence === undefined || (this.waiting.length === 0 && this.hasMore)
+  }
+
   get isIdle(): boolean {
     return this.held === 0 && this.waiting.length === 0 && !this.hasMore
   }

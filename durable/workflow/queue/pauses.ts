@@ -4,6 +4,7 @@ import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { InvalidArgument, showActor } from '../../../node/errors/errors.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import type { Member } from '../../../patterns/service/member.ts'
+import type { Receipt } from '../../transaction/call.ts'
 import { refOf } from '../local-calls.ts'
 import { tenantKey } from './placement.ts'
 import type { QueueContext } from './queue-context.ts'
@@ -56,21 +57,22 @@ export class Pauses {
   }
 
   /** Pauses a tenant, or all. @throws InvalidArgument, LimitExceeded, StoreFailed */
-  async pause(tenant: string | undefined): Promise<void> {
+  async pause(tenant: string | undefined, receipt: Receipt): Promise<void> {
     const { name, workflow } = this.#context.kind()
     if (tenant !== undefined && workflow!.limits?.by === undefined)
       throw new InvalidArgument(`'${name}' has no tenants: pause all of it, or give it limits.by`)
-    await this.#change('$pause', tenant)
+    await this.#change('$pause', tenant, receipt)
   }
 
   /** Ends a tenant's pause, or all pauses. @throws InvalidArgument, StoreFailed */
-  async resume(tenant: string | undefined): Promise<void> {
-    await this.#change('$resume', tenant)
+  async resume(tenant: string | undefined, receipt: Receipt): Promise<void> {
+    await this.#change('$resume', tenant, receipt)
   }
 
-  async #change(message: '$pause' | '$resume', tenant: string | undefined): Promise<void> {
+  async #change(message: '$pause' | '$resume', tenant: string | undefined, receipt: Receipt): Promise<void> {
     const { calls, kind } = this.#context
-    await calls.callOnce(refOf(kind(), PAUSES_KEY), message, tenant)
+    // An attempt that has hung at another replica must not undo a later change.
+    await calls.callOnce({ ...refOf(kind(), PAUSES_KEY), receipt }, message, tenant)
     await this.read()
     for (const replica of await this.#tellAll())
       areaLog('store').warn(

@@ -10,6 +10,8 @@ export interface StoredWindow {
   /** Names the dispatcher. */
   readonly epoch: string
   readonly entries: readonly WindowEntry[]
+  /** The key of the tenant that has had the last turn. Release 0.6.0 stores none. */
+  readonly lastTenant?: string | undefined
   /** The log of spent tokens, by the store's clock: these pages of the row, and then `tail`. */
   readonly firstPage: number
   readonly endPage: number

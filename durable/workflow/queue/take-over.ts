@@ -18,8 +18,8 @@ export async function takeOver(context: QueueContext, dispatcher: Dispatcher): P
   await Promise.all(entries.map(async (entry) => await settleEntry(context, dispatcher, entry)))
   // No further run can take a slot now, so this finds all holders.
   for await (const { key, run } of context.finder.running(context.kind())) dispatcher.inherit(key, run, false)
+  await dispatcher.backlog.beginFirstScan(dispatcher.window.lastTenant)
   dispatcher.window.open()
-  dispatcher.backlog.scan()
   dispatcher.dispatchSoon()
 }
 

@@ -27,6 +27,8 @@ interface WindowListener {
 
 export class Window {
   readonly log: TokenLog
+  /** It is stored with the next write. */
+  lastTenant: string | undefined
   readonly #context: QueueContext
   readonly #rates: Rates
   readonly #listener: WindowListener
@@ -61,6 +63,7 @@ export class Window {
   async claim(): Promise<{ entries: readonly WindowEntry[]; tokens: readonly SpentToken[] }> {
     const { calls, kind } = this.#context
     const stored = await calls.callOnce(refOf(kind(), WINDOW_KEY), '$claimWindow', this.#epoch)
+    this.lastTenant = stored.lastTenant
     return { entries: stored.entries, tokens: await this.log.open(stored) }
   }
 
@@ -107,7 +110,7 @@ export class Window {
     const ids = new Set(entries.map(([, id]) => id))
     this.#stored = this.#stored.intersection(ids)
     const { log, page } = this.log.advance(this.#rates.periodMs)
-    const window = { epoch: this.#epoch, entries, ...log }
+    const window = { epoch: this.#epoch, entries, lastTenant: this.lastTenant, ...log }
     const isOwn = await calls.call(refOf(kind(), WINDOW_KEY), '$storeWindow', window, page)
     scope.throwIfCancelled()
     if (!isOwn) return this.#listener.onLost()

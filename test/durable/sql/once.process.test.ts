@@ -71,6 +71,31 @@ test.for(['in turn', 'together'])('a second call %s fails the step, although its
   await expect(result()).rejects.toThrow('once twice')
 })
 
+test('another function may follow a rollback, but not an open transaction', async () => {
+  const site = await startStep(async ({ once, attempt }, client) => {
+    await using other = await postgres().connect(`postgres:///${client.database}`)
+    await other.query('set search_path = greenroom')
+    await client.query('begin')
+    await once(client, () => insert(client))
+    const second = () => transact(other, () => once(other, () => insert(other).then(() => attempt)))
+    if (attempt === 1) await second().finally(() => client.query('rollback'))
+    await client.query('rollback')
+    return await second()
+  })
+  expect([await site.result(), await site.countOf('pages')]).toEqual([2, 1])
+})
+
+test('an attempt fails if a swallowed error has turned its commit into a rollback', async () => {
+  const { result, countOf } = await startStep(async ({ once, attempt }, client) =>
+    transact(client, async () => {
+      const value = await once(client, () => insert(client).then(() => attempt))
+      if (attempt === 1) await Promise.allSettled([client.query('select 1 / 0')])
+      return value
+    }),
+  )
+  expect([await result(), await countOf('pages')]).toEqual([2, 1])
+})
+
 test('without a transaction, the function does not run', async () => {
   const { result, countOf, results } = await startStep(({ once }, client) => once(client, () => insert(client)), 1)
   await expect(result()).rejects.toThrow("'begin'")
@@ -156,8 +181,8 @@ test('a result that commits after its run was erased is swept away', async () =>
     late = client
     await client.query('begin')
     await once(client, () => 'private')
-  })
-  await result()
+  }, 1)
+  await expect(result()).rejects.toThrow('has not committed')
   await act(() => job.erase({ key: '1' }))
   await late!.query('commit')
   expect(await results()).toBe(1)

@@ -112,6 +112,84 @@ test('calls straight after the commit see its requests', async () => {
   })
 })
 
+const MIXES = ['tp', 'pt', 'tpt', 'ptp', 'ttpp', 'pptt']
+
+test.for([0, 2])('of starts in a transaction and plain ones, the first counts, with %i replicas', async (count) => {
+  const { job } = declareEcho()
+  const { act, client, start } = await serveApplication(postgres(), [job], { count })
+  await act(async () => {
+    for (const mix of MIXES)
+      for (const [at, how] of mix.split('').entries()) {
+        if (how === 'p') expect(await job.get(mix).start(at)).toBe(at === 0)
+        else await transact(client, () => job.get(mix).with({ transaction: client }).start(at))
+      }
+  })
+  await start('last')
+  for (const mix of MIXES) expect([mix, await act(() => job.get(mix).result())]).toEqual([mix, 0])
+})
+
+test.for([0, 2])('of such debounces, the last counts, with %i replicas', async (count) => {
+  const { job, begun } = declareEcho()
+  const { act, client, start, requests } = await serveApplication(postgres(), [job], { count })
+  await act(async () => {
+    for (const mix of MIXES)
+      for (const [at, how] of mix.split('').entries()) {
+        const run = job.get(mix).with({ replace: true, delayMs: at === mix.length - 1 ? 0 : DAY })
+        await (how === 'p' ? run.start(at) : transact(client, () => run.with({ transaction: client }).start(at)))
+      }
+  })
+  await start('last')
+  for (const mix of MIXES) expect([mix, await act(() => job.get(mix).result())]).toEqual([mix, mix.length - 1])
+  expect([begun.length, await requests()]).toEqual([MIXES.length, 0])
+})
+
+test('without a replica, signals and cancels keep their places among plain starts', async () => {
+  const job = declare('job', (flow) => flow.receive('next'))
+  const { act, client, start, replicas } = await serveApplication(postgres(), [job])
+  const [ended, early, late] = [job.get('ended'), job.get('early'), job.get('late')]
+  await act(() => Promise.all([ended.start(), ended.signal('next', 'old'), ended.result()]))
+  await replicas[0]!.leave()
+  await act(async () => {
+    await ended.with({ replace: true }).start()
+    await transact(client, () => ended.with({ transaction: client }).signal('next', 'new'))
+    await transact(client, () => early.with({ transaction: client }).cancel())
+    expect([await early.start(), await early.start(), await late.start()]).toEqual([true, false, true])
+    await transact(client, () => late.with({ transaction: client }).cancel())
+  })
+  await start('b')
+  expect(await act(() => ended.result())).toBe('new')
+  await act(() => Promise.all([until(early, 'waiting'), until(late, 'cancelled')]))
+})
+
+test("an entity's debounce is not undone by an older one in a transaction", async () => {
+  const { job, begun } = declareEcho()
+  const send = (self: Self<object>) => self.start(job.get('1').with({ replace: true }), 'new')
+  const senders = entity({ url: import.meta.url }, 'sender', { send }, { initial: () => ({}) })
+  const { act, client } = await serveApplication(postgres(), [job, senders])
+  await act(async () => {
+    await transact(client, async () => {
+      await job.get('1').with({ transaction: client, replace: true }).start('old')
+      await senders.get('1').run(send)
+      await job.get('1').result()
+    })
+    expect(await job.get('1').result()).toBe('new')
+  })
+  expect(begun).toEqual(['new'])
+})
+
+test('requests keep their order when their sequence begins anew, as after logical replication', async () => {
+  const job = declare('job', async (flow) => [await flow.receive('next'), await flow.receive('next')])
+  const { act, client, start } = await serveApplication(postgres(), [job], { count: 0 })
+  const run = job.get('1').with({ transaction: client })
+  await act(async () => {
+    await transact(client, () => Promise.all([run.start(), run.signal('next', 1)]))
+    await client.query('alter sequence greenroom.request_numbers restart')
+    await transact(client, () => run.signal('next', 2))
+  })
+  await start('a')
+  expect(await act(() => run.result())).toEqual([1, 2])
+})
+
 test('a delay follows a fake clock, and a run gets its user', async () => {
   const { job } = declareEcho()
   using clock = fakeClock()
@@ -179,6 +257,7 @@ test('anything but a transaction in the database of the store is refused, and no
   await expect(start(new pg.Pool({ connectionString: url }))).rejects.toThrow('a pool')
   await expect(start(client)).rejects.toThrow("'begin'")
   await expect(start((text: string) => client.query(text))).rejects.toThrow("'begin'")
+  await expect(transact(client, () => start(client), 'read committed read only')).rejects.toThrow('the primary')
   await expect(start(async () => {})).rejects.toThrow('no rows')
   await expect(start(Promise.resolve(client))).rejects.toThrow('await')
   await expect(start(client, await mesh.startActor('web', { store: 'memory:' }))).rejects.toThrow('PostgreSQL')

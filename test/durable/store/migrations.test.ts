@@ -33,7 +33,7 @@ it('migrations never change, and the format counts the breaking ones', () => {
   const hashes = lists.map((list) => list.map(({ sql }) => createHash('sha256').update(sql).digest('hex').slice(0, 12)))
   expect(hashes).toEqual([
     ['a5c83cbe787b', 'cef236b5f4f3', 'c20f26e5842a'],
-    ['d2a679a1f24a', '32abfc965987', '1551198d5f66', '4784b1e3543f', 'dea802b47873'],
+    ['d2a679a1f24a', '32abfc965987', '1551198d5f66', '4784b1e3543f', 'dea802b47873', '32bf09a9855b'],
   ])
   for (const list of lists) {
     expect(list.map(({ number }) => number)).toEqual(list.map((_, index) => index + 1))

@@ -15,6 +15,34 @@ const by = (tenant: string) => tenant
 
 beforeEach(withoutAudits)
 
+test.for(['leave', 'die'] as const)(
+  'tenants keep their turns when each dispatcher has to %s after a few',
+  async (end) => {
+    const served: string[] = []
+    const work = async (tenant: string) => {
+      served.push(tenant)
+      // By then the turn is stored.
+      await sleep(served.length % 3 === 0 ? 600 : 0)
+    }
+    const job = declare('job', (flow, tenant: string) => flow.step('work', () => work(tenant)), {
+      limits: { by, total: { atOnce: 1 } },
+    })
+    const { act, replicas, start } = await serve([job], { store: sharedStore().url })
+    await act(async () => {
+      await job.pause()
+      await Promise.all(range(400).map((at) => job.get(`${at}`).start(`tenant ${at % 20}`)))
+      await job.resume()
+    })
+    for (const life of range(4)) {
+      await eventually('a few have had a turn', () => served.length >= 4 * (life + 1))
+      await replicas[life]![end]()
+      replicas.push(await start(`next ${life}`))
+    }
+    await eventually('a round is over', () => served.length >= 20)
+    expect(new Set(served.slice(0, 20)).size).toBeGreaterThanOrEqual(12)
+  },
+)
+
 test("a slot of a dead dispatcher cannot be taken after its successor's", async () => {
   const store = sharedStore()
   const held = gate()

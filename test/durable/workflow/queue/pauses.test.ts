@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
-import type { WorkflowOptions } from '../../../../index.ts'
+import { RUN_PAUSE, RUN_QUEUE } from '../../../../durable/admin/builtins.ts'
+import { waitForActor, type WorkflowOptions } from '../../../../index.ts'
+import { ask, askStream } from '../../../../rpc/functions/define-builtin.ts'
 import { failureOf } from '../../../support/failure-of.ts'
 import { declare, gate, range, serve, until } from '../support.ts'
 
@@ -100,6 +102,22 @@ test('a step can pause its own workflow, and its retry then waits', async () => 
     await until(job.get('1'), 'queued')
     await job.resume()
     expect(await job.get('1').result()).toBe(2)
+  })
+})
+
+test('a late attempt of a resume does not undo a later pause', async () => {
+  const { job } = declareJob(BY_TENANT)
+  const { act } = await serve([job])
+  await act(async () => {
+    const portal = await waitForActor('a')
+    const resume = (id: string) => Array.fromAsync(askStream(portal, RUN_PAUSE, 'resume', 'job', 'acme', undefined, id))
+    // The first changes nothing, and the second ends a pause.
+    for (const id of ['first', 'second']) {
+      await resume(id)
+      await job.pause('acme')
+      expect(await resume(id)).toEqual([[null]])
+      expect(await ask(portal, RUN_QUEUE, 'job')).toMatchObject({ pausedTenants: ['acme'] })
+    }
   })
 })
 
