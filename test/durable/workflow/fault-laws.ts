@@ -66,7 +66,7 @@ export async function treesInMesh(seed: number, rounds: number): Promise<Breache
     Promise.all([mesh.act(() => trees.run(LOADS.heavy.atOnce)), mesh.act(() => jobs.run()), applying]),
     rounds * PATIENCE_MS,
   )
-  return breachesOf({ ...(await mesh.act(() => trees.history())), events })
+  return breachesOf({ ...(await mesh.act(() => trees.history())), events, misordered: jobs.requests.misordered })
 }
 
 /** Why {@link treesInProcesses} cannot apply these faults here, for `skipIf`. */
@@ -92,13 +92,20 @@ export async function treesInProcesses(
   await Promise.all(Array.from({ length: REPLICAS }, () => site.start()))
   const queues = declareJobs(() => {})
   const jobs =
-    release === undefined ? new Jobs(queues, seed, (type) => site.mark(type, [{ name: 'caller' }])) : undefined
+    release === undefined
+      ? new Jobs(
+          queues,
+          seed,
+          (type) => site.mark(type, [{ name: 'caller' }]),
+          () => site.postgres,
+        )
+      : undefined
   const applying = applyFaults(trees, jobs, seed, faults, (fault, at) => FAULTS[fault](site, site.replicas[at]!))
   const running = Promise.all([trees.run(LOADS[load].atOnce), jobs?.run()])
   await Promise.all([running, applying.then(() => within('the last trees and jobs', running, PATIENCE_MS))])
   const history = await trees.history()
   await Promise.all(site.replicas.map((replica) => site.stop(replica, 'SIGTERM')))
-  return breachesOf({ ...history, events: site.events() })
+  return breachesOf({ ...history, events: site.events(), misordered: jobs?.requests.misordered })
 }
 
 /** Applies each fault to a random replica, while a tenant is paused. Some trees end in between. It then stops the work. */

@@ -3,6 +3,9 @@ import type { WorkflowLimits } from '../../../index.ts'
 import { JOB_LIMITS, type JobEvent } from './fixtures/limited-jobs.ts'
 
 export const PAUSED_TENANT = 'paused'
+/** The names of the tenants whose last change was a pause begin with this. */
+export const LEFT_PAUSED = 'left paused '
+export const TURN_TENANTS = 30
 /** A busy machine can stall a replica between the count of a step and its first line. */
 const STALL_MS = 100
 
@@ -48,6 +51,18 @@ export function* duringPause(events: readonly Witnessed[]): Generator<object> {
   for (const event of events) {
     if (event.type === 'paused' || event.type === 'resumed') isPaused = event.type === 'paused'
     if (isPaused && isOfJob(event) && event.type === 'job begins' && event.tenant === PAUSED_TENANT) yield event
+    if (isOfJob(event) && event.tenant.startsWith(LEFT_PAUSED)) yield event
+  }
+}
+
+/** A takeover may repeat or skip a few turns. So a tenant may be one round ahead of most others, but not two. */
+export function* outOfTurn(events: readonly Witnessed[]): Generator<object> {
+  const served = new Map<string, Set<string>>()
+  for (const { type, workflow, tenant, key } of events.filter(isOfJob)) {
+    if (workflow !== 'turnJob' || type !== 'job begins') continue
+    const { size } = served.set(tenant, new Set(served.get(tenant)).add(key)).get(tenant)!
+    const close = [...served.values()].filter((keys) => keys.size >= size - 2).length
+    if (size > 2 && close < TURN_TENANTS / 2) yield { tenant, turns: size, close }
   }
 }
 

@@ -1,35 +1,50 @@
 // The caller of fixtures/limited-jobs.ts. It keeps each queue at its limits.
+import { setTimeout as pause } from 'node:timers/promises'
 import { type Rng, seeded, wholeBetween } from '../../simulator/rng.ts'
+import type { Postgres } from '../../support/postgres.ts'
 import type { declareJobs, JobName } from './fixtures/limited-jobs.ts'
-import { PAUSED_TENANT, type PauseMark } from './job-laws.ts'
+import { LEFT_PAUSED, PAUSED_TENANT, type PauseMark, TURN_TENANTS } from './job-laws.ts'
+import { Requests } from './requests.ts'
+import { range } from './support.ts'
 import { persistently } from './trees.ts'
 
 /** The tenant of each job that is open at a time. */
 const SLOT_TENANTS = ['a', 'b', 'c', 'd', PAUSED_TENANT].flatMap((tenant) => [tenant, tenant, tenant])
 const SECOND_TENANTS = ['a', 'b', 'c']
 const MINUTE_TENANTS = ['a', 'b'].flatMap((tenant) => Array.from({ length: 8 }, () => tenant))
+const TURN_ROUNDS = 5
 const MAX_STEP_MS = 600
 
 /** Use it as an actor. */
 export class Jobs {
+  readonly requests: Requests
   readonly #workflows: ReturnType<typeof declareJobs>
   readonly #random: Rng
   readonly #mark: (type: PauseMark) => void
   #started = 0
   #isStopping = false
 
-  constructor(workflows: ReturnType<typeof declareJobs>, seed: number, mark: (type: PauseMark) => void) {
+  constructor(
+    workflows: ReturnType<typeof declareJobs>,
+    seed: number,
+    mark: (type: PauseMark) => void,
+    postgres?: () => Postgres,
+  ) {
+    this.requests = new Requests(workflows.listener, seed, postgres)
     this.#workflows = workflows
     this.#random = seeded(seed)
     this.#mark = mark
   }
 
-  /** Resolves when it was stopped, and all jobs have ended, except those that may wait for a minute. */
+  /** Resolves when it was stopped, and all jobs have ended, except those that may wait for a minute, for their turn or for a resume. */
   async run(): Promise<void> {
     await Promise.all([
       ...SLOT_TENANTS.map((tenant) => this.#repeat('slotJob', tenant)),
       ...SECOND_TENANTS.map((tenant) => this.#repeat('secondJob', tenant)),
       Array.fromAsync(MINUTE_TENANTS, (tenant) => this.#start('minuteJob', tenant)),
+      this.#fillTurns(),
+      this.#repeatRequests(),
+      this.#repeatPauses(),
     ])
   }
 
@@ -45,6 +60,31 @@ export class Jobs {
 
   stop(): void {
     this.#isStopping = true
+  }
+
+  async #fillTurns(): Promise<void> {
+    for (const _ of range(TURN_ROUNDS))
+      await Promise.all(range(TURN_TENANTS).map((tenant) => this.#start('turnJob', `${tenant}`)))
+  }
+
+  async #repeatRequests(): Promise<void> {
+    while (!this.#isStopping || this.requests.checked === 0) await this.requests.play(`${this.#started++}`)
+  }
+
+  /** Resumes and pauses one tenant after another. They get their jobs after the faults, when each replica knows the pauses. */
+  async #repeatPauses(): Promise<void> {
+    const { slotJob } = this.#workflows
+    const tenants: string[] = []
+    while (!this.#isStopping) {
+      const tenant = LEFT_PAUSED + tenants.length
+      tenants.push(tenant)
+      for (const act of ['pause', 'resume', 'pause'] as const) await persistently(() => slotJob[act](tenant))
+      await pause(500)
+    }
+    // Any change makes them read the pauses.
+    await persistently(() => slotJob.pause(LEFT_PAUSED))
+    for (const tenant of tenants) await this.#start('slotJob', tenant)
+    await slotJob.get(await this.#start('slotJob', 'after them')).result()
   }
 
   async #repeat(name: JobName, tenant: string): Promise<void> {

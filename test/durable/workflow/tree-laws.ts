@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { RunState } from '../../../index.ts'
 import type { JobEvent } from './fixtures/limited-jobs.ts'
 import { AT_ONCE, type Plan, type StepEvent } from './fixtures/tree.ts'
-import { beyondRates, beyondSlots, duringPause, type PauseMark } from './job-laws.ts'
+import { beyondRates, beyondSlots, duringPause, outOfTurn, type PauseMark } from './job-laws.ts'
 import { FAILED, resultOf } from './tree-plans.ts'
 
 /**
@@ -41,6 +41,8 @@ export interface History {
   readonly runs: ReadonlyMap<string, RunState>
   /** By step id, how many of its entity calls have committed. */
   readonly tallies: ReadonlyMap<string, number>
+  /** The runs whose outcome does not fit the order of their requests. */
+  readonly misordered?: readonly object[] | undefined
 }
 
 const LAWS = {
@@ -150,6 +152,8 @@ const LAWS = {
   'jobs keep to atOnce, total and perReplica': ({ events }) => beyondSlots(withSuspects(events)),
   'jobs and their retries keep to perSecond and perMinute': ({ events }) => beyondRates(events),
   'no job of a paused tenant begins': ({ events }) => duringPause(events),
+  'tenants take turns': ({ events }) => outOfTurn(events),
+  "a run's requests apply in the order in which they returned": ({ misordered = [] }) => misordered,
 
   *'a run that has begun cleans up'({ events }) {
     const attempts = events.filter((event) => 'attempt' in event)
