@@ -78,7 +78,7 @@ test('another function may follow a rollback, but not an open transaction', asyn
     await client.query('begin')
     await once(client, () => insert(client))
     const second = () => transact(other, () => once(other, () => insert(other).then(() => attempt)))
-    if (attempt === 1) await second().finally(() => client.query('rollback'))
+    if (attempt === 1) await Promise.allSettled([second()])
     await client.query('rollback')
     return await second()
   })

@@ -120,8 +120,10 @@ test.for([0, 2])('of starts in a transaction and plain ones, the first counts, w
   await act(async () => {
     for (const mix of MIXES)
       for (const [at, how] of mix.split('').entries()) {
-        if (how === 'p') expect(await job.get(mix).start(at)).toBe(at === 0)
-        else await transact(client, () => job.get(mix).with({ transaction: client }).start(at))
+        const run = job.get(mix)
+        const starting =
+          how === 'p' ? run.start(at) : transact(client, () => run.with({ transaction: client }).start(at))
+        expect(await starting).toBe(how === 't' || at === 0)
       }
   })
   await start('last')
