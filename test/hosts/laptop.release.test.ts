@@ -25,30 +25,31 @@ describe.skipIf(reason !== undefined)(
   () => {
     expectNothingLeft()
 
-    test('causes one warning where its child is looked up, and no problem in doctor', async ({ skip }) => {
+    test("with relay: 'off' causes one warning where its child is looked up, and no problem in doctor", async ({
+      skip,
+    }) => {
       using machines = startMachines(2)
       const [server, laptop] = machines.hosts as [Host, Host]
       const caller = await serve(machines, skip)
-      const program = await startRoot(machines, laptop, { name: 'laptop' })
+      const program = await startRoot(machines, laptop, { name: 'laptop', relay: 'off' })
       await program.spawn('laptop', 'kid')
       await eventually(
         'it warns',
         async () => !(await caller.call('caller', 'knows', 'kid')) && warnings(caller).length > 0,
       )
       expect(await caller.call('caller', 'knows', 'kid')).toBe(false)
-      expect(await machines.greenroom(server, 'doctor', ...mesh)).toMatch(/^note +reachability: laptop .* no address/m)
+      expect(await machines.greenroom(server, 'doctor', ...mesh)).toMatch(/^note +reachability: laptop .* no port/m)
       for (const root of [program, caller]) await root.stop()
-      expect(warnings(caller)).toEqual([expect.stringMatching(/kid .* no address .* relay: 'use'.*--relay offer/)])
+      expect(warnings(caller)).toEqual([expect.stringMatching(/caller .* has no route to kid .* relay: 'off'/)])
     })
 
-    test('causes a warning where its child is awaited, if its port is closed', async ({ skip }) => {
+    test('has reachable children although its port is closed', async ({ skip }) => {
       using machines = startMachines(2)
       const laptop = machines.hosts[1]!
       const caller = await serve(machines, skip)
       const program = await startRoot(machines, laptop, { name: 'laptop', listen: [':4002'] })
-      await program.spawn('laptop', 'kid')
-      caller.program.type(JSON.stringify([0, 'caller', 'pidOf', 'kid']))
-      await caller.program.waitForLine(`cannot be reached: nothing answers at /ip4/${laptop.address}/tcp/4002`, 60_000)
+      const kid = await program.spawn('laptop', 'kid')
+      expect(await caller.call('kid', 'pid')).toBe(kid)
       for (const root of [program, caller]) await root.stop()
     })
 

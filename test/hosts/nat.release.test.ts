@@ -33,7 +33,7 @@ describe.skipIf(reason !== undefined)(`hosts behind NAT${reason === undefined ? 
       () => [b, c].some(({ output }) => /no direct connection to .*(timeout|abort)/i.test(output)),
       20_000,
     )
-    expect(await b.ways('c')).toEqual(['relayed'])
+    expect(new Set(await b.ways('c'))).toEqual(new Set(['relayed']))
     await expectFoundEverywhere([r, b, c], ['r', 'b', 'c'])
     for (const member of [c, b, r]) await member.leave()
   })

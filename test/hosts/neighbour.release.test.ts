@@ -127,6 +127,22 @@ describe.skipIf(reason !== undefined)(
       expect(dead).toEqual(['up1'])
     })
 
+    test('may stop without either end taking that for a death', async () => {
+      using machines = startMachines(3)
+      const [hub, one, two] = machines.hosts as [Host, Host, Host]
+      machines.network.split([one], [two])
+      const up = await startUp(machines, hub)
+      const a = await joinWithChild(machines, one, hub, { name: 'a' })
+      await joinWithChild(machines, two, hub, { name: 'b' })
+      await expectCalls(a, 'a', 'b')
+      process.kill(up.pid, 'SIGTERM')
+      // A refusal would be a verdict at once, without a suspicion.
+      await eventually('b is only suspected', async () => (await a.call('a', 'suspects')).includes('b'), 10_000)
+      await up.waitForExit()
+      await startUp(machines, hub)
+      await eventually('they talk again', async () => (await a.call('a', 'tryCall', 'b')) === 'answered', 30_000)
+    })
+
     test('waits for a child that computes for longer than a search lasts', async () => {
       using machines = startMachines(3)
       const [hub, one, two] = machines.hosts as [Host, Host, Host]

@@ -44,10 +44,15 @@ export function bestOf(connections: readonly Connection[], self: PeerId): Connec
   const [first] = connections
   if (first === undefined || connections.length === 1) return first
   const direct = connections.filter(isForCalls)
-  const usable = direct.length > 0 ? direct : connections.filter((connection) => onDemand.has(connection))
+  const usable = connections.every((connection) => onDemand.has(connection)) ? connections : direct
   const kept = usable.filter((connection) => !isRetired(connection))
   const direction = self.toString() < first.remotePeer.toString() ? 'outbound' : 'inbound'
-  return kept.find((connection) => connection.direction === direction) ?? kept[0] ?? usable[0] ?? first
+  return (
+    kept.find((connection) => connection.direction === direction) ??
+    kept[0] ??
+    usable[0] ??
+    connections.find((connection) => !onDemand.has(connection))
+  )
 }
 
 /** Moves this side's streams to another connection to the same peer. */

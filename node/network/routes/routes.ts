@@ -50,7 +50,7 @@ export class Routes implements RelayHistory {
     this.#parts = parts
     this.#handlers = handlers
     node.addEventListener('connection:open', ({ detail }) => this.#onOpen(detail))
-    node.addEventListener('connection:close', ({ detail }) => this.#onClose(detail))
+    node.addEventListener('connection:close', ({ detail }) => this.#noteRoute(detail))
   }
 
   /** Until this is called, peers are only dialled. */
@@ -95,7 +95,8 @@ export class Routes implements RelayHistory {
 
   async #dialOrRelay(route: RouteParts, peer: string, dial: Promise<Connection>, isCall: boolean): Promise<Connection> {
     if (this.#lastRoutes.get(peer) === 'local' || !(await this.#needsRelay(peer, dial))) return await dial
-    if (!route.map.mayBeRemote(peer)) return await dial
+    // The relay that has just gone may have been the only root with an address for other machines.
+    if (this.#lastRoutes.get(peer) !== 'indirect' && !route.map.mayBeRemote(peer)) return await dial
     const search = this.#search(route, peer, isCall)
     const first = await Promise.race([dial.catch(async () => await search), search])
     if (isConnection(first)) return first
@@ -153,12 +154,14 @@ export class Routes implements RelayHistory {
     const peer = connection.remotePeer.toString()
     const relay = relayPeerOf(connection.remoteAddr.toString())
     this.#failures.delete(peer)
+    this.#noteRoute(connection)
     if (relay === undefined || !this.#expected.delete(`${connection.direction} ${relay} ${peer}`)) return
     onDemand.add(connection)
     addNewest(this.recent, relay, MAX_RECENT_RELAYS)
   }
 
-  #onClose(connection: Connection): void {
+  /** Call it also at the close, because hole punching marks a connection only after it has opened. */
+  #noteRoute(connection: Connection): void {
     if (this.#route === undefined) return
     const address = connection.remoteAddr.toString()
     const isIndirect = isRelayed(address) || punched.has(connection)
