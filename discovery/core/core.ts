@@ -112,6 +112,9 @@ function dispatch(turn: Turn, input: Exclude<Input, { type: 'start' }>): void {
     case 'connected':
       links.onConnected(turn, input.peerId, input.isRemote === true)
       return
+    case 'movedRemote':
+      links.onMovedRemote(turn, input.peerId)
+      return
     case 'subscribed':
       if (state.links.has(input.peerId)) sync.startSync(turn, input.peerId)
       return

@@ -1,6 +1,7 @@
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied, InvalidArgument } from '../../node/errors/errors.ts'
+import { NoRoute } from '../../node/network/routes/no-route.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { withNamedWait } from '../../node/scopes/waits.ts'
@@ -166,7 +167,8 @@ async function isReachable(discovery: Discovery, target: Target): Promise<boolea
     return await Promise.race([discovery.rpc.reach(target).then(() => true), verdict.promise])
   } catch (error) {
     if (!(error instanceof ActorDied)) throw error
-    discovery.lookupFailed(target.id)
+    // A missing route is no reason to doubt that the actor lives.
+    if (!(error.cause instanceof NoRoute)) discovery.lookupFailed(target.id)
     return false
   } finally {
     timer.stop()

@@ -132,7 +132,10 @@ class Shell implements Discovery {
       this.traffic,
       {
         onEarly: (peerId) => options.rpc.preopenLane(peerId),
-        onStream: (peerId) => this.#gossipNeighbours?.expect(peerId),
+        onStream: (peerId) => {
+          if (isRemote(options.network, peerId)) this.#core.feed({ type: 'movedRemote', peerId })
+          this.#gossipNeighbours?.expect(peerId)
+        },
         onConnected: (peerId) => {
           this.#core.feed({ type: 'connected', peerId, isRemote: isRemote(options.network, peerId) })
           this.#gossipNeighbours?.expect(peerId)

@@ -172,6 +172,7 @@ describe.skipIf(reason !== undefined)(
           /has no route to a .*the program of b-child \(\w+\) has relay: 'off'/,
         )
         expect(await a.call('a', 'knows', 'b')).toBe(false)
+        expect(await a.call('a', 'suspects')).toEqual([])
         expect([await a.call('a', 'verdicts'), await b.call('b', 'verdicts')]).toEqual([0, 0])
       },
     )

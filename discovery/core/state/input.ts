@@ -66,6 +66,8 @@ export type Input =
   | { readonly type: 'pull'; readonly peerId: string }
   /** A discovery stream to a neighbour opened, in either direction. `isRemote`: directly to another machine. */
   | { readonly type: 'connected'; readonly peerId: string; readonly isRemote?: boolean }
+  /** A neighbour's stream has moved to a direct connection with another machine. */
+  | { readonly type: 'movedRemote'; readonly peerId: string }
   /** A neighbour subscribed to gossip. It missed everything published earlier. */
   | { readonly type: 'subscribed'; readonly peerId: string }
   /** The last connection to a neighbour closed. */

@@ -31,7 +31,7 @@ export class NeighbourLink {
   /** The seed addresses at which it was found, for redialling until its record is known. */
   readonly seed: readonly string[] | undefined
   /** Whether it leads to another machine, without a relay. */
-  readonly isRemote: boolean
+  isRemote: boolean
   /** The mismatch at the last digest comparison. */
   differs: DigestMismatch | undefined
   /** Nothing is pulled from it before that time. */
@@ -108,6 +108,8 @@ export interface Dial {
   verify: boolean
   /** The peer has completed the handshake, although its stream is not up. */
   answered: boolean
+  /** The last neighbour that has reached the peer for this root. */
+  helper?: string
 }
 
 /** A root of a release that does not adapt its leases to other profiles. */

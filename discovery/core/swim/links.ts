@@ -74,6 +74,12 @@ export function onConnected(turn: Turn, peerId: string, isRemote: boolean): void
   }
 }
 
+/** A link that began through a relay has become direct. */
+export function onMovedRemote({ state }: Turn, peerId: string): void {
+  const link = state.links.get(peerId)
+  if (link !== undefined) link.isRemote = true
+}
+
 /** A neighbour's last connection closed. */
 export function onDisconnected(turn: Turn, peerId: string): void {
   const { state, now } = turn

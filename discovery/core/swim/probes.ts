@@ -1,6 +1,7 @@
 import { noteAnswer, recover, resetAnswers, healthMultiplier, worsen } from './health.ts'
 import type { PendingProbe } from '../state/liveness.ts'
 import type { Ack, Nack } from '../state/messages.ts'
+import { areLocal } from './lost-roots.ts'
 import { isOverloaded, noteRoundTrip } from './overload.ts'
 import { refuteLate } from './refutation.ts'
 import { expireIndirectProbes, forwardAck } from './indirect-probes.ts'
@@ -82,6 +83,8 @@ export function onAck(turn: Turn, from: string, message: Ack): void {
   } else if (probe.phase === 'indirect' && probe.helpers.has(from)) {
     state.counters.acks++
     settle(turn, probe)
+    const dial = state.dials.get(probe.target)
+    if (dial !== undefined) dial.helper = from
     // The target is alive but this link is silent, so the connection may be half-open.
     if (link === undefined || ++link.unansweredProbes < state.limits.unansweredProbes) return
     dropLink(turn, probe.target, true)
@@ -189,14 +192,19 @@ function settle({ state, now }: Turn, probe: PendingProbe): void {
   probe.dueAt = Math.max(now + 1, probe.sentAt + state.profile.probe.interval * lateIntervals)
 }
 
-/** Random neighbouring roots that are not suspected. */
+/**
+ * Random neighbouring roots that are not suspected. Few of them may have a route to a target that this root cannot
+ * reach, so the one that has reached it before comes first, and then those that other machines can dial.
+ */
 function helpersFor({ state, rng }: Turn, target: string): string[] {
-  const { registry, links, liveness, limits } = state
+  const { registry, links, liveness, limits, dials } = state
   const able = [...links.keys()].filter((id) => id !== target && registry.hasRoot(id) && !liveness.suspicions.has(id))
-  const chosen: string[] = []
-  while (able.length > 0 && chosen.length < limits.helpers) {
-    chosen.push(...able.splice(Math.floor(rng() * able.length), 1))
-  }
+  const chosen = able.filter((id) => id === dials.get(target)?.helper)
+  const isHidden = (id: string): boolean => areLocal(registry.get(id)!.addrs)
+  const others = able.filter((id) => !chosen.includes(id))
+  for (const group of [others.filter((id) => !isHidden(id)), others.filter(isHidden)])
+    while (group.length > 0 && chosen.length < limits.helpers)
+      chosen.push(...group.splice(Math.floor(rng() * group.length), 1))
   return chosen
 }
 

@@ -114,6 +114,16 @@ describe('a root', () => {
     expect(core.state.registry.get('p0')).toBeDefined()
   })
 
+  test('asks the neighbour with a port about one that does not answer, among many without', () => {
+    const core = rootAmong(0, ['target'])
+    for (const peerId of ['target', 'l1', 'l2', 'l3', 'l4']) core.meet(peerId, { addrs: ['/ip4/127.0.0.1/tcp/1'] })
+    core.meet('hub')
+    const requests = sent(passHelped(core, 2 * probe.interval, 'nack'), 'probeRequest')
+    const rounds = [...Map.groupBy(requests, ({ message }) => message.seq).values()]
+    expect(rounds.length).toBeGreaterThan(0)
+    for (const asked of rounds) expect(asked[0]!.to).toBe('hub')
+  })
+
   test('reopens a connection that leaves probes unanswered while others reach the root', () => {
     const core = rootAmong(5, ['p0'])
     const effects = passHelped(core, (coreLimits.unansweredProbes + 2) * probe.interval, 'ack')
