@@ -20,7 +20,7 @@ import type { Finish } from './operation-types.ts'
 import { Replay } from './replay.ts'
 import { type Outcome, type Run, RUN_SCOPE } from './run.ts'
 import { Sequencer } from './sequencer.ts'
-import { withGetterValues } from './step-result.ts'
+import { toSend } from './step-result.ts'
 import { readStep } from './step.ts'
 
 const WHOLE_RUN: Surroundings = { blocks: [], scopes: [RUN_SCOPE] }
@@ -84,7 +84,7 @@ export class Execution {
       call: (...args: Parameters<FlowNursery['start']>) => places.trace(() => this.#call(...args)),
       shield: (body: () => unknown) => handled(this.#shield(body)),
       restart: (...args: unknown[]) => this.#restart(args),
-      show: (value: unknown) => this.#effects.show(encodeShown(withGetterValues(value))),
+      show: (value: unknown) => this.#effects.show(encodeShown(toSend(value))),
       now: () => this.#sequencer.time,
     }
     return flow as Flow
@@ -190,7 +190,7 @@ export class Execution {
 
   /** The restart itself follows when the function has returned, so its `finally` blocks run. */
   #restart(args: readonly unknown[]): Promise<void> {
-    this.#nextArguments = encodeValue(withGetterValues(args), 'the arguments of flow.restart')
+    this.#nextArguments = encodeValue(toSend(args), 'the arguments of flow.restart')
     this.#sequencer.isRestarting = true
     return Promise.resolve()
   }
@@ -221,7 +221,7 @@ export class Execution {
     try {
       const what = `the ${status === 'done' ? 'result' : 'error'} of ${this.#kind.name}`
       const place = 'error' in outcome ? this.#places.find(outcome.error) : undefined
-      return { type: 'finish', status, outcome: encodeValue(withGetterValues(outcome), what), place }
+      return { type: 'finish', status, outcome: encodeValue(toSend(outcome), what), place }
     } catch (error) {
       logForUsers(this.#kind, this.#key, error)
       return { type: 'finish', status: 'failed', outcome: encodeValue({ error }, 'an error') }

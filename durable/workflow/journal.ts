@@ -8,6 +8,7 @@ import { fromBytes, pack, toBytes } from '../store/format.ts'
 import type { StoredTimer } from '../store/store.ts'
 import { unpackCall } from '../store/stored-call.ts'
 import { pageName } from '../store/timer-names.ts'
+import { decodeWithoutClients } from './old-clients.ts'
 import type { Restart } from './operation-types.ts'
 import type { Extra } from './result-copier.ts'
 import { type GroupMark, type OpenNursery, type Run, RUN_SCOPE } from './run.ts'
@@ -136,14 +137,16 @@ export function readRound(load: LoadTimer, path: string, run: Run): AsyncGenerat
 /** @throws PageMissing, StoreFailed */
 export async function* readEntries(load: LoadTimer, path: string, run: Run, first?: number): AsyncGenerator<Entry> {
   for await (const { entries } of readPages(load, path, run, pagesFrom(run, first)))
-    for (const entry of entries) yield decode(entry) as Entry
+    for (const entry of entries) yield decodeWithoutClients(entry) as Entry
 }
 
 /** Reads page by page, because the arguments are nearly always in the first. @throws PageMissing, StoreFailed */
 export async function readArguments(load: LoadTimer, path: string, run: Run): Promise<readonly unknown[] | undefined> {
   for (const index of pagesFrom(run)) {
     const [page] = await Array.fromAsync(readPages(load, path, run, [index]))
-    const found = page!.entries.map((entry) => decode(entry) as Entry).find((entry) => entry.type === 'args')
+    const found = page!.entries
+      .map((entry) => decodeWithoutClients(entry) as Entry)
+      .find((entry) => entry.type === 'args')
     if (found !== undefined) return found.args
   }
   return undefined
@@ -257,7 +260,7 @@ export class Journal {
 
   #readPage({ index, entries }: Page, position: number): void {
     for (const entry of entries.slice(this.#position - position)) {
-      this.#add(decode(entry) as Entry, index)
+      this.#add(decodeWithoutClients(entry) as Entry, index)
       this.#position += 1
     }
   }

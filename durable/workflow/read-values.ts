@@ -4,7 +4,7 @@ import { baseNameOf } from '../kind/run-names.ts'
 import { Journal, readArguments } from './journal.ts'
 import type { RunLoads } from './read-tree.ts'
 import { showRun } from './show-run.ts'
-import { withGetterValues } from './step-result.ts'
+import { toSend } from './step-result.ts'
 import { RUN_ROW_ID, type RunValue, unreadRowId } from './tree-rows.ts'
 import { valueText } from './value-text.ts'
 
@@ -53,6 +53,6 @@ function asTexts(found: readonly Found[]): RunValue[] {
   return found.map(({ id, label, value, name }) => ({
     id,
     label,
-    ...valueText(withGetterValues(value), { maxLength, name }),
+    ...valueText(toSend(value), { maxLength, name }),
   }))
 }

@@ -5,22 +5,34 @@ import { isError, isObject } from '../../node/errors/is-error.ts'
 import { setOwn } from '../../rpc/codec/set-own.ts'
 import { MAX_TREE_DEPTH, transferable } from '../../rpc/codec/transferable.ts'
 import { describeUnsupported } from '../../rpc/codec/unsupported-values.ts'
+import {
+  CONVERSIONS,
+  countBackReferences,
+  hasTag,
+  holdsConnection,
+  isImplicit,
+  isInstance,
+  isService,
+  membersOf,
+} from './is-client.ts'
 
 /** Getters can make new objects for ever, so only this many in a row are followed. */
 const GETTER_LEVELS = 3
 /** More objects or getters than this hardly fit into an entry, so a walk ends there. */
 const MAX_PARTS = 200_000
-/** Where libraries keep their clients and settings, and with them credentials. */
+/** Where libraries keep settings. Those can be plain data, which no shape tells from a result's own. */
 const INTERNAL = /^_|^(config|options|req|request|client|agent|connection)$/
 const CREDENTIAL = /^_?(api_?key|auth_?token|authorization|authenticator)$/i
-export const CONVERSIONS: ReadonlySet<string> = new Set(['toJSON', 'toString', 'valueOf'])
-/** The codec restores these classes, and these fields of an error. */
-const BUILT_IN = /^(Object|Array|Map|Set|Error|DOMException)$/
+const OF_CLIENT = 'it belongs to a stream, a client or other internals'
+/** The codec restores these fields of an error. */
 const ERROR_FIELDS = /^(name|message|stack|code|errors?|suppressed)$/
 /** These are rebuilt from their entries, so their methods work. */
 const LISTS = ['Headers', 'URLSearchParams'] as const
 
-/** A stored format. `value` is what a getter or a conversion gave, why something is lacking, or a list's entries. */
+/**
+ * A stored format. `value` is what a getter or a conversion gave, why something is lacking, or a list's entries. For methods
+ * it is true, but release 0.6.0, which copied clients too, has left it out.
+ */
 export type Extra = [
   kind: 'getter' | 'conversion' | 'method' | 'lack' | (typeof LISTS)[number],
   owners: object[],
@@ -31,6 +43,10 @@ export type Extra = [
 export class Copier {
   readonly #keepsInternals: boolean
   readonly #copies = new Map<unknown, object>()
+  /** The classes of the copied objects. */
+  readonly #prototypes = new Set<unknown>()
+  /** What `toJSON` gave, for each model. A model is an object whose JSON is an object or a list. */
+  readonly #jsons = new Map<object, Record<string, unknown>>()
   /** By the number of getters that lead to their owner. */
   readonly #extras: Extra[][] = [[]]
   #unfilled: [source: object, copy: object][] = []
@@ -46,8 +62,15 @@ export class Copier {
     if (!isObject(value) || isLeaf(value)) return value
     if (this.#copies.has(value)) return this.#copies.get(value)
     const why = this.#whyLeftOut('', value)
-    if (why !== undefined) return this.standIn(value, why)
+    return why === undefined ? this.#add(value) : this.standIn(value, why)
+  }
+
+  /** Like `copy`, for a value that need not be left out. */
+  #add(value: unknown): unknown {
+    if (!isObject(value) || isLeaf(value)) return value
+    if (this.#copies.has(value)) return this.#copies.get(value)
     const copy = isError(value) ? value : emptyLike(value)
+    if (isInstance(value)) this.#prototypes.add(Object.getPrototypeOf(value))
     this.#copies.set(value, copy)
     this.#unfilled.push([value, copy])
     return copy
@@ -79,6 +102,7 @@ export class Copier {
     if (types.isMap(source))
       Map.prototype.forEach.call(source, (item, key) => (copy as typeof source).set(this.copy(key), this.copy(item)))
     if (types.isSet(source)) Set.prototype.forEach.call(source, (item) => (copy as typeof source).add(this.copy(item)))
+    attempt(() => this.#readJson(source))
     for (const key of Object.keys(source)) {
       const { value, failure } = this.#read(
         source,
@@ -86,17 +110,34 @@ export class Copier {
         lookupGetter.call(source, key) !== undefined || types.isProxy(source),
       )
       const isItem = Array.isArray(source) && /^\d+$/.test(key)
-      const why = isItem ? undefined : (failure ?? this.#whyLeftOut(key, value))
-      if (why === undefined) setOwn(copy, key, this.copy(value))
+      const why = isItem ? undefined : (failure ?? this.#whyLeftOut(key, value, source))
+      if (why === undefined) setOwn(copy, key, isItem ? this.copy(value) : this.#add(value))
       else if (typeof value !== 'function' && !isImplicit(key) && !CONVERSIONS.has(key))
         extras.push(['lack', [copy], [key], why])
     }
   }
 
+  /** The JSON shares each part that equals the model's own, so that it follows a change which the workflow makes. */
+  #readJson(source: object): void {
+    const { toJSON } = source as { toJSON?: unknown }
+    if (typeof toJSON !== 'function' || Symbol.iterator in source || this.#isSpent()) return
+    const given: unknown = toJSON.call(source)
+    if (!isObject(given) || given === source || isLeaf(given)) return
+    if (isInstance(given) && (isService(given) || isInternal('toJSON', given))) return
+    const json = Object.assign(emptyLike(given), given) as Record<string, unknown>
+    for (const [key, part] of Object.entries(json)) {
+      const own = isObject(part) ? this.#read(source, key, true).value : undefined
+      if (isObject(own) && (own === part || attempt(() => JSON.stringify(own) === JSON.stringify(part)) === true))
+        setOwn(json, key, own)
+    }
+    this.#jsons.set(source, json)
+    this.#add(json)
+  }
+
   /** Notes what the codec would drop: getters, methods, hidden fields, and an error's fields that are no data. */
   #addMembers(source: object, copy: object, extras: Extra[]): void {
     const methods: string[] = []
-    const list = LISTS.find((name) => Object.prototype.toString.call(source) === `[object ${name}]`)
+    const list = LISTS.find((name) => hasTag(source, name))
     for (const [key, { value, enumerable, ...accessors }] of membersOf(source)) {
       const isField = enumerable === true && Object.hasOwn(source, key)
       const isGetter = 'get' in accessors
@@ -111,25 +152,40 @@ export class Copier {
       else extras.push(['lack', [copy], [key], 'it is not enumerable'])
     }
     if (list !== undefined) extras.push([list, [copy], methods, [...(source as Headers)]])
-    else if (methods.length > 0) extras.push(['method', [copy], methods])
+    else if (methods.length > 0) extras.push(['method', [copy], methods, true])
   }
 
   #getter(source: object, copy: object, key: string): Extra {
     const { value, failure } = this.#read(source, key, true)
-    const why = failure ?? this.#whyLeftOut(key, value, true)
-    if (why === undefined) return ['getter', [copy], [key], this.copy(value)]
+    const isKeptOutside = failure === undefined && this.#isKeptOutside(source, key, value)
+    const why = failure ?? (isKeptOutside ? OF_CLIENT : this.#whyLeftOut(key, value, source, true))
+    if (why === undefined) return ['getter', [copy], [key], this.#add(value)]
     // Handlers test for such fields, as in `if (error.request)`.
     if (isError(source) && isObject(value)) return ['getter', [copy], [key], this.standIn(value, why)]
     return ['lack', [copy], [key], why]
   }
 
-  /** Keeps the text of a Decimal and its like, and the JSON of an object that has only private fields. */
+  /** Whether a model's getter gives an object that is not in its JSON or its fields, and is not computed either. */
+  #isKeptOutside(source: object, key: string, value: unknown): boolean {
+    if (!this.#isBesideJson(source, key, value) || !isObject(value) || isLeaf(value) || this.#copies.has(value))
+      return false
+    return !types.isPromise(value) && this.#read(source, key, true).value === value
+  }
+
+  #isBesideJson(source: object, key: string, value: unknown): boolean {
+    const json = this.#jsons.get(source)
+    return json !== undefined && json[key] !== value
+  }
+
+  /** Keeps a model's JSON, and the text of a Decimal and its like. */
   #conversion(source: object, copy: object, key: string): Extra[] {
+    if (key === 'toJSON' && this.#jsons.has(source))
+      return [['conversion', [copy], [key], this.#add(this.#jsons.get(source))]]
     if (this.#isSpent()) return []
     const value = attempt(() => (source as Record<string, () => unknown>)[key]!())
-    if (value === undefined || this.#whyLeftOut(key, value, true) !== undefined) return []
+    if (value === undefined || this.#whyLeftOut(key, value, source, true) !== undefined) return []
     if (isObject(value) && (key !== 'toJSON' || Object.keys(copy).length > 0)) return []
-    return [['conversion', [copy], [key], this.copy(value)]]
+    return [['conversion', [copy], [key], this.#add(value)]]
   }
 
   #read(source: object, key: string, runsCode: boolean): { value?: unknown; failure?: string } {
@@ -143,18 +199,33 @@ export class Copier {
   }
 
   /** Internals stay only in a field that a call could send whole, as earlier releases have stored those. */
-  #whyLeftOut(key: string, value: unknown, isExtra = false): string | undefined {
+  #whyLeftOut(key: string, value: unknown, holder?: object, isExtra = false): string | undefined {
     if (typeof value === 'function' || typeof value === 'symbol') return `it is a ${typeof value}`
-    if (isExtra && CREDENTIAL.test(key)) return 'it may be a secret'
+    // A model's JSON names its data, as with the `_id` of Mongoose.
+    const name = holder !== undefined && this.#jsons.has(holder) && !this.#isBesideJson(holder, key, value) ? '' : key
+    if (isExtra && CREDENTIAL.test(name)) return 'it may be a secret'
     if (!isObject(value) || isLeaf(value) || this.#copies.has(value)) return undefined
     if (types.isPromise(value)) {
       // Nobody can await it any more, and its rejection would end the process.
       attempt(() => void Promise.prototype.then.call(value, undefined, () => {}))
       return 'it is a promise'
     }
-    if (attempt(() => isInternal(key, value)) === false) return undefined
-    if (!isExtra && this.#keepsInternals && isWhole(value)) return undefined
-    return 'it belongs to a stream, a client or other internals'
+    if (attempt(() => this.#isClient(value, key, holder)) !== false) return OF_CLIENT
+    if (attempt(() => isInternal(name, value)) === false) return undefined
+    return !isExtra && this.#keepsInternals && isWhole(value) ? undefined : OF_CLIENT
+  }
+
+  /** A result can have methods too, so what counts is how the result leads to an object that has some. */
+  #isClient(value: object, key: string, holder: object | undefined): boolean {
+    // Its headers and its URL are those of the caller.
+    if (hasTag(value, 'Request')) return true
+    if (!isService(value)) return false
+    if (holder !== undefined && this.#isBesideJson(holder, key, value) && Object.hasOwn(holder, key)) return true
+    if (isError(holder)) return isInstance(value) && !(Object.hasOwn(holder, key) && isWhole(value))
+    const isBehindGetter = this.#extras.length > 1
+    if (isBehindGetter) return !this.#prototypes.has(Object.getPrototypeOf(value))
+    if (!isInstance(value) || isWhole(value)) return false
+    return (holder !== undefined && isInstance(holder)) || holdsConnection(value) || countBackReferences(value) > 0
   }
 }
 
@@ -209,32 +280,16 @@ export function isPlainData(value: unknown, levels: number = MAX_TREE_DEPTH, bud
   return isCollection ? isPlainData([...(value as Set<unknown>)], levels, budget) : isLeaf(value)
 }
 
-function isLeaf(value: object): boolean {
+export function isLeaf(value: object): boolean {
   if (types.isDate(value) || types.isRegExp(value)) return true
   if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value)) return describeUnsupported(value) === undefined
   return types.isBoxedPrimitive(value) ? !types.isSymbolObject(value) : !types.isProxy(value) && value instanceof URL
 }
 
-function emptyLike(value: object): object {
+export function emptyLike(value: object): object {
   if (Array.isArray(value)) return Object.assign([], { length: value.length })
   if (types.isMap(value)) return new Map()
   return types.isSet(value) ? new Set() : {}
-}
-
-/** The properties of an object and of its classes. */
-function membersOf(object: object): Map<string, PropertyDescriptor> {
-  const members = new Map<string, PropertyDescriptor>()
-  for (let at: object | null = object; at !== null; at = Reflect.getPrototypeOf(at)) {
-    if (at !== object && Object.hasOwn(at, 'constructor') && BUILT_IN.test(at.constructor.name)) break
-    for (const key of Object.getOwnPropertyNames(at))
-      if (!members.has(key) && !isImplicit(key)) members.set(key, Object.getOwnPropertyDescriptor(at, key)!)
-  }
-  return members
-}
-
-/** An `await` or a log reads these, so they must not throw. */
-function isImplicit(key: string): boolean {
-  return key === 'then' || key === 'constructor'
 }
 
 /** The step has had its effect, so a part that throws loses only itself. */

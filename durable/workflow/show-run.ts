@@ -1,9 +1,9 @@
 // What callers and queries see of a run's row.
-import { decode } from '../../rpc/codec/codec.ts'
 import type { FieldValue } from '../kind/query-types.ts'
 import { baseNameOf } from '../kind/run-names.ts'
 import { hasEnded, type RunState } from '../kind/run-state.ts'
 import { withRetryError } from './for-users.ts'
+import { decodeWithoutClients } from './old-clients.ts'
 import { groupOfQueued, ticketOf } from './queue/slot-request.ts'
 import {
   asRun,
@@ -63,7 +63,7 @@ export function showRun(state: unknown): RunState {
     status,
     startedAt: startedAt(ticket),
     ...(user !== undefined && { user }),
-    ...(run.shown && { shown: decode(run.shown) }),
+    ...(run.shown && { shown: decodeWithoutClients(run.shown) }),
     ...(lastStep !== undefined && { lastStep }),
     ...(status === 'running' && run.longStep && { runningStep: baseNameOf(run.longStep.id) }),
     ...(status === 'waiting' && { waitingFor: withRetryError(showWait(run, run.wait), run.wait.failed) }),
@@ -75,7 +75,7 @@ export function showRun(state: unknown): RunState {
 }
 
 function showOutcome(encoded: Uint8Array): Pick<RunState, 'result' | 'error'> {
-  const outcome = decode(encoded) as Outcome
+  const outcome = decodeWithoutClients(encoded) as Outcome
   return 'error' in outcome ? { error: outcome.error } : { result: outcome.value }
 }
 

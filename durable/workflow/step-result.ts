@@ -3,14 +3,18 @@
 import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { isError, isObject } from '../../node/errors/is-error.ts'
 import { setOwn } from '../../rpc/codec/set-own.ts'
-import { CONVERSIONS, Copier, type Extra, isPlainData } from './result-copier.ts'
+import { describeUnsupported } from '../../rpc/codec/unsupported-values.ts'
+import { CONVERSIONS } from './is-client.ts'
+import { Copier, emptyLike, type Extra, isLeaf, isPlainData } from './result-copier.ts'
 import type { Outcome } from './run.ts'
 
 type Stored = Outcome & { extras?: Extra[] }
 
 /** For each restored object, the names of its getters that have values. */
 const getterNames = new WeakMap<object, readonly string[]>()
-let hasRestoredGetters = false
+/** For each restored model, its `toJSON`. */
+const jsonForms = new WeakMap<object, () => object>()
+let hasRestored = false
 
 /** Encodes the fullest form of an outcome that fits. @throws LimitExceeded if its data alone is too large */
 export function encodeOutcome(outcome: Outcome, encode: (stored: Stored) => Uint8Array): Uint8Array {
@@ -34,8 +38,11 @@ export function encodeOutcome(outcome: Outcome, encode: (stored: Stored) => Uint
 
 /** Puts the extras back on the decoded objects. No new one is enumerable, so a log, a spread or a call never meets one. */
 export function restoreExtras(extras: readonly Extra[], step: string): void {
+  hasRestored ||= extras.length > 0
+  const oldClients = findOldClients(extras)
   for (const [kind, owners, keys, value] of extras) {
-    if (kind === 'getter') for (const owner of owners) noteGetters(owner, keys)
+    if (kind === 'getter' && !oldClients.has(value))
+      for (const owner of owners) getterNames.set(owner, [...(getterNames.get(owner) ?? []), ...keys])
     const list =
       kind === 'Headers' || kind === 'URLSearchParams' ? new globalThis[kind](value as [string, string][]) : undefined
     for (const key of list === undefined ? keys : [...keys, Symbol.iterator]) {
@@ -47,7 +54,8 @@ export function restoreExtras(extras: readonly Extra[], step: string): void {
       }
       let member = kind === 'getter' ? value : refuse
       if (kind === 'conversion')
-        member = (...args: unknown[]) => (key === 'toString' && args.length > 0 ? refuse() : value)
+        member = (...args: unknown[]) =>
+          key === 'toString' && args.length > 0 ? refuse() : isObject(value) ? jsonForms.get(owners[0]!)!() : value
       if (list !== undefined) member = (Reflect.get(list, key) as () => unknown).bind(list)
       const get = kind === 'lack' ? refuse : (): unknown => member
       function set(this: object, given: unknown): void {
@@ -62,22 +70,82 @@ export function restoreExtras(extras: readonly Extra[], step: string): void {
       }
     }
   }
+  for (const [, [model], , json] of extras.filter(isJson)) jsonForms.set(model!, jsonForm(model!, json as object))
 }
 
-/** Turns the restored getters in a value into fields, so that they travel with it to a caller or a child. Returns the value. */
-export function withGetterValues<T>(value: T): T {
-  const parts = new Set<unknown>(hasRestoredGetters ? [value] : [])
-  for (const part of parts) {
-    if (!isObject(part) || ArrayBuffer.isView(part) || isError(part)) continue
-    for (const key of getterNames.get(part) ?? []) Reflect.defineProperty(part, key, { enumerable: true })
-    for (const inner of part instanceof Map ? part.values() : Object.values(part)) if (isObject(inner)) parts.add(inner)
+/**
+ * Returns a value as it leaves its run, for a caller, a child or an operator. A restored model is replaced by its JSON.
+ * Any other restored object has its getters as fields.
+ */
+export function toSend<T>(value: T): T {
+  if (!hasRestored || !partsOf(value).some((part) => getterNames.has(part) || jsonForms.has(part))) return value
+  const copies = new Map<object, [source: object, copy: object]>()
+  function copyOf(part: unknown): unknown {
+    if (!isContainer(part)) return part
+    if (!copies.has(part)) {
+      const source = jsonForms.get(part)?.() ?? part
+      if (!isContainer(source)) return source
+      copies.set(part, [source, emptyLike(source)])
+    }
+    return copies.get(part)![1]
   }
-  return value
+  const root = copyOf(value) as T
+  for (const [source, copy] of copies.values()) {
+    if (copy instanceof Map) for (const [key, item] of source as typeof copy) copy.set(copyOf(key), copyOf(item))
+    if (copy instanceof Set) for (const item of source as typeof copy) copy.add(copyOf(item))
+    for (const key of namesOf(source)) setOwn(copy, key, copyOf(Reflect.get(source, key)))
+  }
+  return root
 }
 
-function noteGetters(owner: object, keys: readonly string[]): void {
-  hasRestoredGetters = true
-  getterNames.set(owner, [...(getterNames.get(owner) ?? []), ...keys])
+/** Yields each container in a value once, before its content is read. */
+export function* partsOf(value: unknown): Generator<object> {
+  const parts = new Set([value])
+  for (const part of parts) {
+    if (!isContainer(part)) continue
+    yield part
+    const items: Iterable<unknown> = part instanceof Map || part instanceof Set ? part.values() : Object.values(part)
+    for (const item of items) if (isObject(item)) parts.add(item)
+  }
+}
+
+/** The codec sends or refuses anything else as it is. */
+function isContainer(value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false
+  return describeUnsupported(value) === undefined && !isError(value) && !isLeaf(value)
+}
+
+function namesOf(part: object): string[] {
+  return [...Object.keys(part), ...(getterNames.get(part) ?? [])]
+}
+
+/** Returns a model's `toJSON`. It follows the workflow's changes, except to a member that the stored JSON hides or converts. */
+function jsonForm(model: object, json: object): () => object {
+  if (Object.getPrototypeOf(json) !== Object.prototype) return () => json
+  const stored = new Set(namesOf(model))
+  const isShared = (key: string): boolean => key in json && Object.is(Reflect.get(json, key), Reflect.get(model, key))
+  const shared = new Set(stored.values().filter(isShared))
+  return () => {
+    const form = { ...json }
+    const names = new Set(namesOf(model))
+    for (const key of shared.difference(names)) Reflect.deleteProperty(form, key)
+    for (const key of names) if (shared.has(key) || !stored.has(key)) setOwn(form, key, Reflect.get(model, key))
+    return form
+  }
+}
+
+/** Release 0.6.0 followed getters into clients. A replay may still read those, but they do not leave the run. */
+function findOldClients(extras: readonly Extra[]): Set<unknown> {
+  const ownersOf = (isWanted: (extra: Extra) => boolean): Set<unknown> =>
+    new Set(extras.filter(isWanted).flatMap(([, owners]) => owners))
+  const withMethods = ownersOf(([kind, , , value]) => kind === 'method' && value === undefined)
+  const withConversions = ownersOf(([kind]) => kind === 'conversion')
+  return new Set(
+    withMethods
+      .difference(withConversions)
+      .values()
+      .filter((owner) => !Array.isArray(owner)),
+  )
 }
 
 /** Yields ever smaller forms of a value. */
@@ -87,13 +155,20 @@ function* formsOf(value: unknown, lastFailure: () => unknown): Generator<[data: 
     const data = copier.copy(value)
     const extras = copier.finish()
     yield [data, extras.flat()]
-    yield [data, extras[0]!.map((extra) => (isObject(extra[3]) ? tooLarge(extra) : extra))]
-    yield [data, extras[0]!.map(tooLarge)]
+    for (const keepsJson of [true, false]) {
+      const shrink = (extra: Extra): Extra => (keepsJson && isJson(extra) ? extra : tooLarge(extra))
+      yield [data, extras[0]!.map((extra) => (isObject(extra[3]) ? shrink(extra) : extra))]
+      yield [data, extras[0]!.map(shrink)]
+    }
     yield [data, []]
   }
   if (lastFailure() instanceof LimitExceeded) return
   const copier = new Copier(false)
   yield [copier.standIn(value as object, 'the result cannot be encoded'), copier.finish().flat()]
+}
+
+function isJson([kind, , , value]: Extra): boolean {
+  return kind === 'conversion' && isObject(value)
 }
 
 function isLacking(kind: Extra[0]): boolean {

@@ -110,7 +110,7 @@ function withoutSecrets(text: string): string {
     .replaceAll(JSON_FIELD, hideIfNamed)
 }
 
-function isSecretName(name: unknown): boolean {
+export function isSecretName(name: unknown): boolean {
   return typeof name === 'string' && SECRET_NAME.test(name.replaceAll(/[^a-z]/gi, ''))
 }
 

@@ -1,11 +1,13 @@
+import { EventEmitter } from 'node:events'
 import { Agent } from 'node:http'
 import { Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { inspect } from 'node:util'
 import { expect, test } from 'vitest'
 import { encodeValue, type OperationEntry } from '../../../durable/workflow/journal.ts'
+import { decodeWithoutClients } from '../../../durable/workflow/old-clients.ts'
 import type { Outcome } from '../../../durable/workflow/run.ts'
-import { encodeOutcome, restoreExtras } from '../../../durable/workflow/step-result.ts'
+import { encodeOutcome, restoreExtras, toSend } from '../../../durable/workflow/step-result.ts'
 import { LimitExceeded } from '../../../index.ts'
 import { copyValue, decode } from '../../../rpc/codec/codec.ts'
 import { declare, range, serve, until } from './support.ts'
@@ -147,7 +149,7 @@ test('what a call can send keeps its stored form', () => {
 test('extras keep their stored format', () => {
   expect((decode(encoded({ value: { fail, id: Symbol('a'), box: new Box(1) } })) as OperationEntry).extras).toEqual([
     ['lack', [{ box: {} }], ['id'], 'it is a symbol'],
-    ['method', [{ box: {} }], ['fail']],
+    ['method', [{ box: {} }], ['fail'], true],
     ['getter', [{}], ['content'], 1],
     ['getter', [{}], ['label'], 'a box'],
     ['conversion', [{}], ['toJSON'], 1],
@@ -169,6 +171,103 @@ test('a result and an error keep their data without the credentials of their cli
   expect(stored(error).cause.response.status).toBe(402)
   expect(stored(cause).config).toEqual({})
   expect(() => stored(cause).config.headers).toThrow(LACK)
+})
+
+/** No name in it tells that it is a client, or that it has a secret. */
+class Shop {
+  where = { line: 'hunter2' }
+  ask() {}
+}
+class ConnectedShop extends Shop {
+  lines = new EventEmitter().on('end', fail)
+}
+class ManagedShop extends Shop {
+  tables = { owner: this, onChange: fail }
+}
+const shop = new Shop()
+
+class Row {
+  values = { id: 1, tags: ['a'], hash: 'hidden' }
+  get id() {
+    return this.values.id
+  }
+  get tags() {
+    return this.values.tags
+  }
+  get labels() {
+    return this.tags.map((tag) => `#${tag}`)
+  }
+  get home() {
+    return shop
+  }
+}
+class Model extends Row {
+  mine = new Shop()
+  get where() {
+    return shop.where
+  }
+  toJSON() {
+    return { id: this.id, tags: [...this.tags], kind: 'row' }
+  }
+}
+
+test.each<[string, () => unknown]>([
+  ['a getter', () => new Row()],
+  ['a getter of a list', () => Object.create({ all: [{ shop }] })],
+  ["a model's field and getters", () => new Model()],
+  ["an object's field", () => Object.assign(new Answer(), { home: Object.assign(new Shop(), { fail }) })],
+  ["an error's field", () => Object.assign(new Error('no'), { home: new ConnectedShop(), row: new Row() })],
+  ['the result itself', () => [new ConnectedShop(), new ManagedShop()]],
+  ['a request', () => new Request('http://shop.invalid', { headers: { line: 'hunter2' } })],
+])('a client is not stored, whatever its names: in %s', (_, make) => {
+  expect(encoded({ value: make() }).includes('hunter2')).toBe(false)
+})
+
+test('a model keeps its data in the run, and only its JSON leaves, with the changes of the workflow', () => {
+  const model = stored(new Model())
+  expect([model.id, model.labels, model.values.hash]).toEqual([1, ['#a'], 'hidden'])
+  expect(() => model.home).toThrow(LACK)
+  expect(toSend(new Map([[1, [model]]]))).toEqual(new Map([[1, [{ id: 1, tags: ['a'], kind: 'row' }]]]))
+  Object.assign(model, { id: 2, note: 'new' }).tags.push('b')
+  const changed = { id: 2, tags: ['a', 'b'], kind: 'row', note: 'new' }
+  expect([toSend(model), JSON.parse(JSON.stringify(model)), toSend(stored(model))]).toEqual([changed, changed, changed])
+})
+
+test("an object with methods is data if a model's JSON has it", () => {
+  class Price {
+    cents = 5
+    add() {}
+  }
+  const order = Object.create({ toJSON: () => ({ price: new Price() }) }) as object
+  expect(toSend(stored(order))).toEqual({ price: { cents: 5 } })
+})
+
+test('a model whose getters are too large to store still leaves as its JSON', () => {
+  const model = Object.defineProperty(new Model(), 'text', { get: () => BIG })
+  expect(toSend(stored(model))).toEqual({ id: 1, tags: ['a'], kind: 'row' })
+})
+
+test('a client that 0.6.0 has stored behind a getter does not leave the run, and a replay can read it', () => {
+  const [row, home] = [{ values: { id: 1 } }, { where: { line: 'hunter2' } }]
+  restoreExtras(
+    [
+      ['getter', [row], ['id'], 1],
+      ['getter', [row], ['home'], home],
+      ['method', [home], ['ask']],
+    ],
+    'ask',
+  )
+  expect([toSend(row), Reflect.get(row, 'home')]).toEqual([{ values: { id: 1 }, id: 1 }, home])
+})
+
+test("a client that 0.6.0 has stored in a run's value is emptied, and the run's own settings stay", () => {
+  const config = { password: 'hunter2' }
+  const client = { config }
+  Object.assign(client, { dialect: { client }, models: { client }, pool: { client } })
+  const tenant = { config }
+  Object.assign(tenant, { owner: { tenant } })
+  const value = [{ dataValues: { id: 1 }, sequelize: { config } }, client, { sequelize: { config } }, tenant]
+  expect(decodeWithoutClients(encodeValue(value, 'it'))).toEqual([{ dataValues: { id: 1 } }, {}, value[2], tenant])
 })
 
 test('only data over the limit is refused, and not getters or internals', () => {

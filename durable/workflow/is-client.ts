@@ -1,0 +1,61 @@
+// Tells a library's client, which holds credentials, from its data. It goes by shape, because names differ in each library.
+import { EventEmitter } from 'node:events'
+import { Stream } from 'node:stream'
+import { isError, isObject } from '../../node/errors/is-error.ts'
+
+export const CONVERSIONS: ReadonlySet<string> = new Set(['toJSON', 'toString', 'valueOf'])
+/** The codec restores these classes. */
+const BUILT_IN = /^(Object|Array|Map|Set|Error|DOMException)$/
+
+/** Whether an object has methods, but no form as JSON, text or number. A collection, an error and a response are data. */
+export function isService(value: object): boolean {
+  if (isError(value) || Symbol.iterator in value || hasTag(value, 'Response')) return false
+  const methods = [...membersOf(value)].filter(([, member]) => typeof member.value === 'function')
+  return methods.length > 0 && !methods.some(([key]) => CONVERSIONS.has(key))
+}
+
+/** Whether an object holds a connection or a pool of them. */
+export function holdsConnection(value: object): boolean {
+  return fieldsOf(value).some((part) => part instanceof EventEmitter && !(part instanceof Stream))
+}
+
+/** Counts the fields that refer back to an object, as the managers and resources of a client do. */
+export function countBackReferences(value: object): number {
+  return fieldsOf(value).filter((part) => !isList(part) && fieldsOf(part).includes(value)).length
+}
+
+export function isInstance(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value)
+  return prototype !== Object.prototype && prototype !== null && !(Symbol.iterator in value)
+}
+
+export function hasTag(value: object, name: string): boolean {
+  return Object.prototype.toString.call(value) === `[object ${name}]`
+}
+
+/** The properties of an object and of its classes. */
+export function membersOf(object: object): Map<string, PropertyDescriptor> {
+  const members = new Map<string, PropertyDescriptor>()
+  for (let at: object | null = object; at !== null; at = Reflect.getPrototypeOf(at)) {
+    if (at !== object && Object.hasOwn(at, 'constructor') && BUILT_IN.test(at.constructor.name)) break
+    for (const key of Object.getOwnPropertyNames(at))
+      if (!members.has(key) && !isImplicit(key)) members.set(key, Object.getOwnPropertyDescriptor(at, key)!)
+  }
+  return members
+}
+
+/** An `await` or a log reads these, so they must not throw. */
+export function isImplicit(key: string): boolean {
+  return key === 'then' || key === 'constructor'
+}
+
+/** The objects in its own fields. It runs no getter. */
+function fieldsOf(value: object): object[] {
+  return Object.values(Object.getOwnPropertyDescriptors(value))
+    .map((field): unknown => field.value)
+    .filter(isObject)
+}
+
+function isList(value: object): boolean {
+  return Array.isArray(value) || ArrayBuffer.isView(value)
+}

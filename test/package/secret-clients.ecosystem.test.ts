@@ -1,0 +1,78 @@
+// Long: it installs the usual ORMs and SDKs.
+import { globSync, readFileSync } from 'node:fs'
+import { cp, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
+import { startPostgres, whyNoPostgres } from '../support/postgres.ts'
+import { releasedBuild } from '../support/released.ts'
+
+const PACKAGES = [
+  '@aws-sdk/client-s3@3.1200.0',
+  '@mikro-orm/core@6.6.17',
+  '@mikro-orm/postgresql@6.6.17',
+  '@octokit/rest@22.0.1',
+  '@prisma/adapter-pg@7.10.1',
+  '@prisma/client@7.10.1',
+  'axios@1.23.0',
+  'drizzle-orm@0.45.4',
+  'got@14.6.6',
+  'knex@3.3.0',
+  'ky@1.14.3',
+  'mongoose@9.14.2',
+  'objection@4.4.3',
+  'openai@6.49.0',
+  'pg@8.23.1',
+  'postgres@4.4.0',
+  'prisma@7.10.1',
+  'sequelize@6.37.8',
+  'stripe@23.4.0',
+  'superagent@10.4.2',
+  'typeorm@1.1.4',
+]
+const FIXTURES = ['fixtures/secret-clients.mjs', 'fixtures/secret-clients.prisma', 'fixtures/secret-runs.mjs']
+/** Prisma's generator needs no engine, and with these it neither downloads one nor looks for updates. */
+const OFFLINE = { PRISMA_SCHEMA_ENGINE_BINARY: process.execPath, CHECKPOINT_DISABLE: '1' }
+const SECRET = 'hunter2secret'
+const SEEN = {
+  ...allOf('a', 'sequelize sequelizeList mongoose typeorm mikro objection knex prisma drizzle pg postgres'),
+  ...allOf('a', 'axios stripe octokit openai'),
+  ...allOf('23505', 'sequelizeError typeormError mikroError objectionError drizzleError pgError postgresError'),
+  ...allOf(402, 'axiosError kyError superagentError stripeError awsError octokitError openaiError'),
+  mongooseId: true,
+  prismaError: 'P2002',
+}
+const reason = whyNoPostgres()
+
+function allOf(value: unknown, names: string): object {
+  return Object.fromEntries(names.split(' ').map((name) => [name, value]))
+}
+
+test.skipIf(reason !== undefined)(
+  `no secret of a real client reaches the store or a page, nor a page from the rows of 0.6.0${reason ? `: ${reason}` : ''}`,
+  async () => {
+    const project = await newProject({ packages: PACKAGES })
+    onTestFinished(async () => await rm(project, { recursive: true, force: true }))
+    for (const path of FIXTURES) await cp(new URL(path, import.meta.url), join(project, path.replace('fixtures/', '')))
+    const generate = ['node_modules/prisma/build/index.js', 'generate', '--schema', 'secret-clients.prisma']
+    await execute(process.execPath, generate, project, { env: OFFLINE })
+    await using database = await startPostgres({ password: SECRET })
+    async function main(action: 'run' | 'read', library: string, file: string): Promise<object> {
+      const args = [action, library, `sqlite:${file}`, await database.newDatabase()]
+      const printed = await execute(process.execPath, ['secret-runs.mjs', ...args], project)
+      const isStored = globSync(join(project, `${file}*`)).some((path) => readFileSync(path).includes(SECRET))
+      return { ...(JSON.parse(printed.split('\n').at(-1)!) as object), isStored }
+    }
+
+    expect(await main('run', 'greenroom', 'new.db')).toMatchObject({
+      seen: SEEN,
+      leaks: [],
+      unfinished: [],
+      isStored: false,
+    })
+    const released = join(await releasedBuild('0.6.0'), 'index.ts')
+    expect(await main('run', released, 'old.db')).toMatchObject({ leaks: expect.arrayContaining(['sequelize']) })
+    expect(await main('read', 'greenroom', 'old.db')).toMatchObject({ leaks: [], unfinished: [], isStored: true })
+  },
+  2 * INSTALL_MS,
+)
