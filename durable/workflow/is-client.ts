@@ -16,12 +16,12 @@ export function isService(value: object): boolean {
 
 /** Whether an object holds a connection or a pool of them. */
 export function holdsConnection(value: object): boolean {
-  return fieldsOf(value).some((part) => part instanceof EventEmitter && !(part instanceof Stream))
+  return ownObjects(value).some((part) => part instanceof EventEmitter && !(part instanceof Stream))
 }
 
 /** Counts the fields that refer back to an object, as the managers and resources of a client do. */
 export function countBackReferences(value: object): number {
-  return fieldsOf(value).filter((part) => !isList(part) && fieldsOf(part).includes(value)).length
+  return ownObjects(value).filter((part) => !isList(part) && ownObjects(part).includes(value)).length
 }
 
 export function isInstance(value: object): boolean {
@@ -50,7 +50,7 @@ export function isImplicit(key: string): boolean {
 }
 
 /** The objects in its own fields. It runs no getter. */
-function fieldsOf(value: object): object[] {
+export function ownObjects(value: object): object[] {
   return Object.values(Object.getOwnPropertyDescriptors(value))
     .map((field): unknown => field.value)
     .filter(isObject)

@@ -4,7 +4,7 @@ import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { isError, isObject } from '../../node/errors/is-error.ts'
 import { setOwn } from '../../rpc/codec/set-own.ts'
 import { describeUnsupported } from '../../rpc/codec/unsupported-values.ts'
-import { CONVERSIONS } from './is-client.ts'
+import { CONVERSIONS, ownObjects } from './is-client.ts'
 import { Copier, emptyLike, type Extra, isLeaf, isPlainData } from './result-copier.ts'
 import type { Outcome } from './run.ts'
 
@@ -98,10 +98,11 @@ export function toSend<T>(value: T): T {
   return root
 }
 
-/** Yields each container in a value once, before its content is read. */
+/** Yields each container in a value or an error once, before its content is read. */
 export function* partsOf(value: unknown): Generator<object> {
   const parts = new Set([value])
   for (const part of parts) {
+    if (isError(part)) for (const field of ownObjects(part)) parts.add(field)
     if (!isContainer(part)) continue
     yield part
     const items: Iterable<unknown> = part instanceof Map || part instanceof Set ? part.values() : Object.values(part)

@@ -268,6 +268,8 @@ test("a client that 0.6.0 has stored in a run's value is emptied, and the run's 
   Object.assign(tenant, { owner: { tenant } })
   const value = [{ dataValues: { id: 1 }, sequelize: { config } }, client, { sequelize: { config } }, tenant]
   expect(decodeWithoutClients(encodeValue(value, 'it'))).toEqual([{ dataValues: { id: 1 } }, {}, value[2], tenant])
+  const error = new Error('no', { cause: client })
+  expect((decodeWithoutClients(encodeValue(error, 'it')) as Error).cause).toEqual({})
 })
 
 test('only data over the limit is refused, and not getters or internals', () => {
