@@ -87,7 +87,7 @@ function judgeRoot(root: RootFacts): (Finding | undefined)[] {
     return [
       note(
         'reachability',
-        `${who} was not examined: it has no port for other machines, and no relay has led to it: ${root.silent ?? 'it said nothing'}`,
+        `${who} was not examined: it has no port for other machines, and did not answer: ${root.silent ?? 'it said nothing'}`,
         `it can call others and place actors. If others must call it, run it on 0.7.0 or later without relay: 'off', and ${ROUTE_ADVICE}`,
       ),
     ]

@@ -75,7 +75,7 @@ export function readJoin(value: unknown, path: string): string | readonly string
   // The text is not shown: it may be part of an invitation, which is secret.
   if (invitation !== undefined || (typeof value === 'string' && !/\/|:\d+\b|^,+$/.test(value)))
     throw new InvalidArgument(
-      `${path} takes an invitation, which begins with 'greenroom:', or an array of addresses such as 'host:4001'`,
+      `${path} takes an invitation, which begins with 'greenroom:', or addresses with a port, such as 'host:4001'`,
     )
   const addresses = readAddresses(typeof value === 'string' ? splitList(value) : value, path, 'dial')
   readJoinSeeds(addresses, path)

@@ -69,7 +69,7 @@ for (const [id, Class] of OWN_CLASSES) add(Class, id)
  * copies if they share an explicit id or, without one, have the same name, ancestors and source text.
  *
  * Give an id in code that is bundled or minified, as by Next.js. A minified name is refused, because it can stand for
- * another class in another chunk or build. A name of one or two characters always counts as minified.
+ * another class in another chunk or build.
  *
  * @param Class an Error subclass; at most 1,000 can be registered, including copies
  * @param id a unique id of 1 to 256 characters, such as `shop/SoldOut`; default the class name
@@ -154,11 +154,13 @@ function isInstance(this: ErrorClass, value: unknown): boolean {
 /** A minifier needs three characters only in a large bundle. A bundler adds `$1` to the second of two equal names. */
 function isRenamed(Class: ErrorClass): boolean {
   const hasMinifiedText = /^[^{]*\S\{/.test(Function.prototype.toString.call(Class))
-  return Class.name.length <= (hasMinifiedText ? 3 : 2) || /\$\d+$/.test(Class.name)
+  // People write short names too, but begin them with a capital.
+  return (hasMinifiedText && Class.name.length <= 3) || /^[^A-Z].?$|\$\d+$/.test(Class.name)
 }
 
+/** A short name may be a minifier's, even in text that has kept its spaces. */
 function isCopy(one: ErrorClass, other: ErrorClass): boolean {
-  return sourceOf(one) === sourceOf(other) && ancestry(one) === ancestry(other)
+  return one.name.length > 2 && sourceOf(one) === sourceOf(other) && ancestry(one) === ancestry(other)
 }
 
 /** Drops white space and semicolons, which differ between type-stripped source and compiled JavaScript. */

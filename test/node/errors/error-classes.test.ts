@@ -62,7 +62,7 @@ test('two classes with the same name need explicit ids', () => {
 
 test.each([
   'class f extends Error{}',
-  'class Ft extends Error {}',
+  'class ft extends Error {}',
   'class Aee extends Error{}',
   'class Busy$1 extends Error {}',
 ])('a class that a bundler has renamed needs an id, which keeps it apart: %s', (source) => {
@@ -72,6 +72,13 @@ test.each([
   registerError(One!, `one/${source}`)
   registerError(Other!, `other/${source}`)
   expect(new One!()).not.toBeInstanceOf(Other)
+})
+
+test('a short written name needs an id only for a second class', () => {
+  const [One, Other] = [1, 2].map(() => runInNewContext('(class DB extends Error {})', { Error }) as typeof Error)
+  registerError(One!)
+  expect(errorClass('DB')).toBe(One)
+  expect(() => registerError(Other!)).toThrow(/give registerError an id/)
 })
 
 test.each(['class Bad extends Error {}', 'class Kept extends Error{}'])('a written name needs no id: %s', (source) => {
