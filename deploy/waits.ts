@@ -92,6 +92,10 @@ export const RETIRE_POLL_MS = 2_000
 export const PROXY_POLL_MS = 2_000
 /** `proxy --follow` drops a host that has been away this long, unless no other serves the domain. @limit Internal */
 export const PROXY_PATIENCE_MS = 60_000
+/** It postpones that drop until this long after the last outage of a site or loss of a host. @limit Internal */
+export const PROXY_CALM_MS = 15_000
+/** After this long away, it drops the host during an outage too. @limit Internal */
+export const PROXY_MAX_PATIENCE_MS = 600_000
 /** Time until `proxy --follow` offers Caddy again what it has refused, if no file has changed. @limit Internal */
 export const PROXY_RETRY_MS = 30_000
 /** How long a deploy waits for the proxies to report on its domains. It then says that they have not. @limit Internal */

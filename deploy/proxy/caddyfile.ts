@@ -29,8 +29,10 @@ const SEND_ONCE = [
   ...block('transport http', ['dial_timeout 1s', 'keepalive off']),
 ]
 
-/** Further tries among the healthy hosts. Each picks at random, so it may meet the same lost host again. */
-const HEALTHY_RETRIES = 10
+/** A reload ends this wait, in a pause. Each try adds a cookie to the answer, and 111 fit into 16 KiB of headers. */
+const WAIT_FOR_HOST = ['lb_try_duration 30s', 'lb_try_interval 300ms']
+/** Tries without a pause outlast a reload. Each picks at random, so it may meet the same lost host again. */
+const TRY_AT_ONCE = ['lb_retries 10']
 
 // The error route also gets the errors of a site's own directives, and must not let a request past a failed
 // `forward_auth`. So the proxy's matcher leaves a mark, as the capture of a regular expression.
@@ -38,7 +40,10 @@ const SET_MARK = "path_regexp('greenroom', '^')"
 const HAS_MARK = "{http.regexp.greenroom.0} == ''"
 /** The error route undoes a rewrite, and would ask the host for another page. */
 const IS_REWRITTEN = '{http.request.uri} != {http.request.orig_uri}'
-/** No host is healthy, or the dial has failed. Caddy has no code for the latter: a dropped request is a 502 too. */
+/**
+ * No host is healthy, or the dial has failed. Caddy has no code for the latter: a dropped request is a 502 too.
+ * A reset does not count. A server that resets after its read gives the same error as one that never accepted.
+ */
 const IS_UNSENT = "{http.error.status_code} == 503 || {http.error.message}.startsWith('dial tcp')"
 
 type Health = NonNullable<Site['health']>
@@ -48,29 +53,33 @@ export function caddyfileOf(sites: readonly CaddySite[]): string {
   return [`${CADDYFILE_HEADER}\n`, ...sites.map(siteBlock)].join('\n')
 }
 
-function siteBlock({ domain, health, upstreams, directives }: CaddySite): string {
-  const proxy = health === undefined ? toAnyHost('*', upstreams) : toHealthyHost(health, upstreams)
+function siteBlock(site: CaddySite): string {
   // Their further lines are not indented, which would change a quoted text.
-  const own = directives === undefined ? [] : [directives]
-  return `${block(domain, [...own, ...KEEP_SMALL_BODIES, ...proxy]).join('\n')}\n`
+  const own = site.directives === undefined ? [] : [site.directives]
+  return `${block(site.domain, [...own, ...KEEP_SMALL_BODIES, ...toHosts(site)]).join('\n')}\n`
 }
 
-/** Waits until a host takes the connection. Each try adds a cookie to the answer, and 100 fit into 16 KiB of headers. */
-function toAnyHost(matcher: string, upstreams: readonly Upstream[]): string[] {
-  return reverseProxy(matcher, upstreams, ['lb_try_duration 30s', 'lb_try_interval 300ms'])
+/** A request has at most two rounds of tries, because a failure in the error route is final. */
+function toHosts({ health, upstreams, directives = '' }: CaddySite): string[] {
+  // Caddy fails a request if no host is healthy, so the second round tries them all.
+  if (health !== undefined)
+    return twoRounds(upstreams, [...TRY_AT_ONCE, ...healthCheck(health, upstreams[0]!.port)], WAIT_FOR_HOST)
+  // Our error route would compete with the site's own error page.
+  if (upstreams.length === 1 || /^\s*handle_errors\b/m.test(directives))
+    return reverseProxy('*', upstreams, WAIT_FOR_HOST)
+  // If a reload ends the wait, the second round finds a host that lives.
+  return twoRounds(upstreams, WAIT_FOR_HOST, TRY_AT_ONCE)
 }
 
-/** Prefers the hosts that pass their check. Caddy fails a request if there is none, so its error route tries them all. */
-function toHealthyHost(health: Health, upstreams: readonly Upstream[]): string[] {
-  const settings = [`lb_retries ${HEALTHY_RETRIES}`, ...healthCheck(health, upstreams[0]!.port)]
+function twoRounds(upstreams: readonly Upstream[], first: readonly string[], second: readonly string[]): string[] {
   return [
     '# Matches every request, and marks those that the error route may send.',
     `@greenroom_mark expression \`${IS_REWRITTEN} || ${SET_MARK}\``,
-    ...reverseProxy('@greenroom_mark', upstreams, settings),
+    ...reverseProxy('@greenroom_mark', upstreams, first),
     ...block('handle_errors', [
-      '# If no healthy host has taken the connection, any host may.',
+      '# If no host has taken the connection so far, any host may.',
       `@greenroom_unsent expression \`${HAS_MARK} && (${IS_UNSENT})\``,
-      ...toAnyHost('@greenroom_unsent', upstreams),
+      ...reverseProxy('@greenroom_unsent', upstreams, second),
     ]),
   ]
 }

@@ -1,8 +1,10 @@
 // The manual's own commands on machines with a real systemd, under load over HTTPS.
 // Alone: four machines with their databases fill both cores, and Patroni's timeouts are real.
 import assert from 'node:assert/strict'
+import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { DoctorReport } from '../../cli/commands/doctor.ts'
+import { PROXY_PATIENCE_MS } from '../../deploy/waits.ts'
 import { readProjectFile } from '../docs/sources.ts'
 import { deadline } from '../support/headroom.ts'
 import { pollSlowly } from '../support/poll-slowly.ts'
@@ -177,11 +179,13 @@ test.skipIf(whyNoSystemd() !== undefined)(
         .soft(findings.filter(({ severity, what }) => severity === 'problem' && !what.startsWith('shop ')))
         .toEqual([])
 
+      // The drop of delta, which reloads Caddy, then falls due during the database's failover.
+      const beforeDrop = delay(PROXY_PATIENCE_MS - 5_000)
       expect.soft(await load.failuresOf(async () => await load.switchOff(delta))).toEqual([])
-      // The drop reloads Caddy. During the database's failover, that would fail the requests that wait for a host.
-      expect.soft(await load.failuresOf(async () => await untilDropped(alpha, delta))).toEqual([])
       expect(await untilReplicated(alpha)).toBe(leading.name)
+      await beforeDrop
       expect.soft(await load.failuresOf(async () => await load.switchOff(leading))).toEqual([])
+      expect.soft(await load.failuresOf(async () => await untilDropped(alpha, delta))).toEqual([])
     } finally {
       await load.stop()
     }

@@ -63,6 +63,8 @@ describe.skipIf(whyNoNetwork() !== undefined || !hasTools('caddy'))('Caddy', () 
       expect(hosts.arrivals('/busy')).toHaveLength(1)
       await expectDropsToHarmNobody(hosts)
       expect(await hosts.answers({ path: '/drop/last' })).toEqual([sick.length === 0 ? '502' : '503'])
+      await hosts.visit({ path: '/reset' })
+      expect(hosts.arrivals('/reset')).toHaveLength(1)
     })
 
     test.each(['refuses', 'drops packets'])('moves all new requests off a host that %s', async (how) => {
@@ -84,7 +86,7 @@ describe.skipIf(whyNoNetwork() !== undefined || !hasTools('caddy'))('Caddy', () 
       expect(await answers).toEqual(['200 beta 10'])
     })
 
-    test('fails a held request at a reload, and never sends it', async () => {
+    test('fails a request at a reload if all hosts refuse it, and never sends it', async () => {
       const caddy = await startCaddy(health, sick)
       for (const name of BOTH) hosts.machines.network.killProcesses(hosts[name])
       const answers = hosts.answers({ path: '/held', bytes: 10 })
@@ -97,6 +99,29 @@ describe.skipIf(whyNoNetwork() !== undefined || !hasTools('caddy'))('Caddy', () 
     })
   })
 
+  test('moves the requests that wait for a lost host at a reload, and sends each once', async () => {
+    const caddy = await startCaddy(undefined, [])
+    const headers = await headersOfVisitorAt('alpha')
+    hosts.machines.network.split([hosts.alpha], [hosts.proxy])
+    const visits = times<Visit>(10, { headers }, { headers, bytes: 10 }, { headers, bytes: 500_000 }).map(
+      (visit, index) => ({ ...visit, path: `/moved/${index}` }),
+    )
+    const answers = hosts.answers(...visits)
+    await caddy.waitFor(/\/moved.*i\/o timeout/)
+    await reloadCaddy()
+    expect(await answers).toEqual(['200 beta 0', '200 beta 10', '200 beta 500000'])
+    expect(hosts.arrivals('/moved')).toEqual(visits.map(({ path }) => path).toSorted())
+  })
+
+  test("shows a site's own error page if it has no health check", async () => {
+    const caddy = await startCaddy(undefined, [], 'handle_errors {\nrespond sorry 500\n}')
+    for (const name of BOTH) hosts.machines.network.killProcesses(hosts[name])
+    const answers = hosts.answers({ path: '/held' })
+    await caddy.waitFor(/\/held.*connection refused/)
+    await reloadCaddy()
+    expect(await answers).toEqual(['500 sorry'])
+  })
+
   test('avoids the one unhealthy host of a site that checks Host, until the other is lost', async () => {
     await startCaddy(HEALTH, ['alpha'])
     expect(await hosts.answers(...times(30, {}))).toEqual(['200 beta 0'])
@@ -104,16 +129,24 @@ describe.skipIf(whyNoNetwork() !== undefined || !hasTools('caddy'))('Caddy', () 
     expect(await hosts.answers(...times(4, { bytes: 10 }))).toEqual(['200 alpha 10'])
   })
 
-  test("lets no request past a site's own directives while all hosts fail their check", async () => {
+  test.each([
+    ['while all hosts fail their check', HEALTH, BOTH, '503'],
+    ['without a health check', undefined, [], '200'],
+  ] as const)("lets no request past a site's own directives %s", async (_title, health, sick, ofRewritten) => {
     const directives = [
       'forward_auth /own/private 127.0.0.1:9 {\nuri /\n}',
       'error /own/closed 503',
       'rewrite /own/old /new',
       'respond /own/text mine',
     ]
-    await startCaddy(HEALTH, BOTH, directives.join('\n'))
+    await startCaddy(health, sick, directives.join('\n'))
     const answers = await hosts.visit(...['private', 'closed', 'old', 'text'].map((name) => ({ path: `/own/${name}` })))
-    expect(answers.map(({ text }) => text)).toEqual(['502', '503', '503', '200 mine'])
+    expect(answers.map(({ text }) => text.replace(/ (alpha|beta) 0/, ''))).toEqual([
+      '502',
+      '503',
+      ofRewritten,
+      '200 mine',
+    ])
     expect(hosts.arrivals('/own')).toEqual([])
   })
 })

@@ -1,8 +1,9 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { assignChange, undeployChange } from '../../../deploy/policy/changes.ts'
 import { caddyfileOf } from '../../../deploy/proxy/caddyfile.ts'
 import { hostAddress, type HostLocation } from '../../../deploy/proxy/host-address.ts'
 import { importsFile } from '../../../deploy/proxy/local-caddy.ts'
+import { SiteReader } from '../../../deploy/proxy/read-sites.ts'
 import { type Site, sitesOf } from '../../../deploy/proxy/sites.ts'
 import type { Settings } from '../../../deploy/records/deployment.ts'
 import { isDomain } from '../../../deploy/records/domains.ts'
@@ -68,6 +69,42 @@ describe('the sites', () => {
     const sites = read([running(alpha, SETTINGS, 'a-rival'), running(beta)], both, { warnings })
     expect(sites.map(({ deployment }) => deployment)).toEqual(['shop'])
     expect(warnings).toEqual([expect.stringContaining('a-rival')])
+  })
+})
+
+describe('a lost host is dropped', () => {
+  const gamma = hostNamed('gamma')
+  const withState = (state: 'running' | 'unhealthy', host = alpha): HostDeployments => ({
+    host,
+    deployments: [{ ...running(host).deployments[0]!, health: [{ state, restarts: 0 }] }],
+  })
+
+  /** Beta is away from the start. @param answersAt the others' answers at each second */
+  function secondOfDrop(answersAt: (second: number) => HostDeployments[]): number {
+    const clock = vi.spyOn(performance, 'now')
+    onTestFinished(() => clock.mockRestore())
+    const reader = new SiteReader()
+    const locations = new Map([alpha, gamma].map(({ id, name }) => [id, { ...NOWHERE, named: `${name}.internal` }]))
+    let sites = read([running(beta), ...answersAt(0)])
+    return Array.from({ length: 1_000 }).findIndex((_, second) => {
+      clock.mockReturnValue(second * 1_000)
+      const hosts = { answers: answersAt(second), locations, silent: [], members: [], others: [] }
+      sites = reader.read(hosts, sites, () => {})
+      return !addresses(sites).includes('beta.internal')
+    })
+  }
+
+  test('after a minute while any other is healthy', () => {
+    expect(secondOfDrop(() => [withState('unhealthy'), withState('running', gamma)])).toBe(60)
+  })
+
+  test('only after an outage has ended, or after ten minutes', () => {
+    expect(secondOfDrop((second) => [withState(second > 50 && second <= 90 ? 'unhealthy' : 'running')])).toBe(105)
+    expect(secondOfDrop(() => [withState('unhealthy')])).toBe(600)
+  })
+
+  test('only some time after the loss of another', () => {
+    expect(secondOfDrop((second) => [withState('running'), ...(second < 58 ? [running(gamma)] : [])])).toBe(73)
   })
 })
 
