@@ -2,7 +2,9 @@
 import { EventEmitter } from 'node:events'
 import { Stream } from 'node:stream'
 import { isError, isObject } from '../../node/errors/is-error.ts'
+import { isSecretName } from './value-text.ts'
 
+const URL_WITH_LOGIN = /:\/\/[^/]*@/
 export const CONVERSIONS: ReadonlySet<string> = new Set(['toJSON', 'toString', 'valueOf'])
 /** The codec restores these classes. */
 const BUILT_IN = /^(Object|Array|Map|Set|Error|DOMException)$/
@@ -12,6 +14,17 @@ export function isService(value: object): boolean {
   if (isError(value) || Symbol.iterator in value || hasTag(value, 'Response')) return false
   const methods = [...membersOf(value)].filter(([, member]) => typeof member.value === 'function')
   return methods.length > 0 && !methods.some(([key]) => CONVERSIONS.has(key))
+}
+
+/** Whether an object has only simple fields, none of which looks secret, as an address or a price has. */
+export function isValueObject(value: object): boolean {
+  const isSimple = ([key, field]: [string, PropertyDescriptor]): boolean =>
+    'value' in field &&
+    (typeof field.value !== 'object' || field.value === null || field.value instanceof Date) &&
+    !isSecretName(key) &&
+    !(typeof field.value === 'string' && URL_WITH_LOGIN.test(field.value))
+  const fields = Object.entries(Object.getOwnPropertyDescriptors(value))
+  return fields.length > 0 && fields.every(isSimple)
 }
 
 /** Whether an object holds a connection or a pool of them. */

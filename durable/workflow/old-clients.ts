@@ -2,14 +2,14 @@
 // A copy has lost its class, so it is known by its shape.
 import { isObject } from '../../node/errors/is-error.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import { countBackReferences } from './is-client.ts'
+import { ownObjects } from './is-client.ts'
 import { partsOf } from './step-result.ts'
 import { isSecretName } from './value-text.ts'
 
 /** Where the settings are in each copy that had credentials. */
 const SETTINGS = ['config', '_options']
-/** Related rows refer back to each other too, but hardly this many of them. */
-const CLIENT_PARTS = 3
+/** The fields by which a client's parts refer to it. A user's own tree has parents too, and must stay whole. */
+const BACK_REFERENCES = ['sequelize', '_client']
 
 /** Decodes a run's stored value, and empties each copy of a client in it. */
 export function decodeWithoutClients(bytes: Uint8Array): unknown {
@@ -19,10 +19,14 @@ export function decodeWithoutClients(bytes: Uint8Array): unknown {
   for (const part of partsOf(value) as Iterable<Record<string, unknown>>) {
     // A model of Sequelize has its client in this field.
     if ('dataValues' in part && hasSecretSettings(part['sequelize'])) delete part['sequelize']
-    if (hasSecretSettings(part) && countBackReferences(part) >= CLIENT_PARTS)
+    if (hasSecretSettings(part) && hasPartsOfClient(part))
       for (const key of Object.keys(part)) Reflect.deleteProperty(part, key)
   }
   return value
+}
+
+function hasPartsOfClient(value: object): boolean {
+  return ownObjects(value).some((part) => BACK_REFERENCES.some((name) => Reflect.get(part, name) === value))
 }
 
 function hasSecretSettings(part: unknown): boolean {

@@ -13,6 +13,7 @@ import {
   isImplicit,
   isInstance,
   isService,
+  isValueObject,
   membersOf,
 } from './is-client.ts'
 
@@ -221,6 +222,7 @@ export class Copier {
     if (hasTag(value, 'Request')) return true
     if (!isService(value)) return false
     if (holder !== undefined && this.#isBesideJson(holder, key, value) && Object.hasOwn(holder, key)) return true
+    if (isValueObject(value)) return false
     if (isError(holder)) return isInstance(value) && !(Object.hasOwn(holder, key) && isWhole(value))
     const isBehindGetter = this.#extras.length > 1
     if (isBehindGetter) return !this.#prototypes.has(Object.getPrototypeOf(value))

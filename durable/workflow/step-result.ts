@@ -74,16 +74,25 @@ export function restoreExtras(extras: readonly Extra[], step: string): void {
 }
 
 /**
- * Returns a value as it leaves its run, for a caller, a child or an operator. A restored model is replaced by its JSON.
- * Any other restored object has its getters as fields.
+ * Returns a value as it leaves its run, for a caller or an operator. A restored model is replaced by its JSON. Any other
+ * restored object has its getters as fields.
  */
 export function toSend<T>(value: T): T {
+  return withGetters(value, (part) => jsonForms.get(part)?.() ?? part)
+}
+
+/** Like {@link toSend}, for a child or the next round. Their code expects a model's own fields and types. */
+export function toArguments<T>(value: T): T {
+  return withGetters(value, (part) => part)
+}
+
+function withGetters<T>(value: T, formOf: (part: object) => object): T {
   if (!hasRestored || !partsOf(value).some((part) => getterNames.has(part) || jsonForms.has(part))) return value
   const copies = new Map<object, [source: object, copy: object]>()
   function copyOf(part: unknown): unknown {
     if (!isContainer(part)) return part
     if (!copies.has(part)) {
-      const source = jsonForms.get(part)?.() ?? part
+      const source = formOf(part)
       if (!isContainer(source)) return source
       copies.set(part, [source, emptyLike(source)])
     }

@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 import { encodeValue, type OperationEntry } from '../../../durable/workflow/journal.ts'
 import { decodeWithoutClients } from '../../../durable/workflow/old-clients.ts'
 import type { Outcome } from '../../../durable/workflow/run.ts'
-import { encodeOutcome, restoreExtras, toSend } from '../../../durable/workflow/step-result.ts'
+import { encodeOutcome, restoreExtras, toArguments, toSend } from '../../../durable/workflow/step-result.ts'
 import { LimitExceeded } from '../../../index.ts'
 import { copyValue, decode } from '../../../rpc/codec/codec.ts'
 import { declare, range, serve, until } from './support.ts'
@@ -242,6 +242,22 @@ test("an object with methods is data if a model's JSON has it", () => {
   expect(toSend(stored(order))).toEqual({ price: { cents: 5 } })
 })
 
+test('a simple object with methods is data behind a getter too, unless a field looks secret', () => {
+  class Address {
+    city = 'Bonn'
+    label() {}
+  }
+  const behindGetter = (home: object): unknown => toSend(stored(Object.create({ home }) as object))
+  expect(behindGetter(new Address())).toEqual({ home: { city: 'Bonn' } })
+  for (const secret of [{ password: 'hunter2' }, { line: 'postgres://shop:hunter2@db/shop' }])
+    expect(behindGetter(Object.assign(new Address(), secret))).toEqual({})
+})
+
+test("a child and the next round get a model's own fields, and not its JSON", () => {
+  const booking = Object.assign(Object.create({ toJSON: () => ({ at: 'text' }) }) as object, { at: new Date(0) })
+  expect([toArguments(stored(booking)), toSend(stored(booking))]).toEqual([{ at: new Date(0) }, { at: 'text' }])
+})
+
 test('a model whose getters are too large to store still leaves as its JSON', () => {
   const model = Object.defineProperty(new Model(), 'text', { get: () => BIG })
   expect(toSend(stored(model))).toEqual({ id: 1, tags: ['a'], kind: 'row' })
@@ -263,9 +279,9 @@ test('a client that 0.6.0 has stored behind a getter does not leave the run, and
 test("a client that 0.6.0 has stored in a run's value is emptied, and the run's own settings stay", () => {
   const config = { password: 'hunter2' }
   const client = { config }
-  Object.assign(client, { dialect: { client }, models: { client }, pool: { client } })
+  Object.assign(client, { chat: { _client: client } })
   const tenant = { config }
-  Object.assign(tenant, { owner: { tenant } })
+  Object.assign(tenant, { owner: { tenant }, header: { tenant }, footer: { tenant } })
   const value = [{ dataValues: { id: 1 }, sequelize: { config } }, client, { sequelize: { config } }, tenant]
   expect(decodeWithoutClients(encodeValue(value, 'it'))).toEqual([{ dataValues: { id: 1 } }, {}, value[2], tenant])
   const error = new Error('no', { cause: client })
