@@ -40,7 +40,7 @@ describe('completion', () => {
     expect(await offered('logs', '--level=w')).toEqual(['warn'])
     expect(await offered('members', '--timeout', '')).toEqual([])
     expect(await offered('up', '--profile', '')).toEqual(['loopback', 'lan', 'wan'])
-    expect(await offered('up', '--relay', '')).toEqual(['offer', 'use', 'auto'])
+    expect(await offered('up', '--relay', '')).toEqual(['off', 'offer', 'use', 'auto'])
     expect(await offered('events', '--type', 'res')).toEqual(['restarting'])
     expect(await offered('events', '--type', 'up', 'res')).toEqual(['restarting'])
     expect(await offered('events', '--type', 'up', '--fol')).toEqual(['--follow'])

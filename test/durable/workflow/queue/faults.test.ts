@@ -21,8 +21,7 @@ test.for(['leave', 'die'] as const)(
     const served: string[] = []
     const work = async (tenant: string) => {
       served.push(tenant)
-      // By then the turn is stored.
-      await sleep(served.length % 3 === 0 ? 600 : 0)
+      if (served.length % 5 === 0) await hang()
     }
     const job = declare('job', (flow, tenant: string) => flow.step('work', () => work(tenant)), {
       limits: { by, total: { atOnce: 1 } },
@@ -33,12 +32,15 @@ test.for(['leave', 'die'] as const)(
       await Promise.all(range(400).map((at) => job.get(`${at}`).start(`tenant ${at % 20}`)))
       await job.resume()
     })
-    for (const life of range(4)) {
-      await eventually('a few have had a turn', () => served.length >= 4 * (life + 1))
+    for (const life of range(3)) {
+      await eventually('a few have had a turn', () => served.length >= 5 * (life + 1))
+      // A turn is stored a moment later. Those that are not are repeated.
+      await delay(LATE_MS)
       await replicas[life]![end]()
       replicas.push(await start(`next ${life}`))
     }
     await eventually('a round is over', () => served.length >= 20)
+    // Each interrupted job runs again.
     expect(new Set(served.slice(0, 20)).size).toBeGreaterThanOrEqual(12)
   },
 )
