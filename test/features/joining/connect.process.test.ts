@@ -75,6 +75,8 @@ test('a stock libp2p peer in join or connect is named as that', async () => {
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
     transports: [tcp()],
     connectionEncrypters: [noise()],
+    // By default it resets the sixth connection in a second.
+    connectionManager: { inboundConnectionThreshold: Infinity },
   })
   await using _stop = { [Symbol.asyncDispose]: async () => await stock.stop() }
   const withId = String(stock.getMultiaddrs()[0])
