@@ -13,6 +13,7 @@ import { Kind } from '../kind/kind.ts'
 import type { Envelope, Reply } from '../kind/protocol.ts'
 import { checkRootKey } from '../kind/run-names.ts'
 import type { StartMode, StartOrder } from '../kind/run-requests.ts'
+import { hasEnded } from '../kind/run-state.ts'
 import { modeOf, readStartOptions, startCall } from '../kind/start-options.ts'
 import { nextTicket } from '../kind/start-order.ts'
 import type { RunStartOptions } from '../kind/workflow-types.ts'
@@ -28,7 +29,7 @@ import { newId } from '../transaction/turn.ts'
 import { checkStart } from '../workflow/check-start.ts'
 import { never } from '../workflow/effects.ts'
 import { encodeValue } from '../workflow/journal.ts'
-import { asRun, isStarted, newRun } from '../workflow/run.ts'
+import { asRun, clearRun, isInUse, isStarted, newRun, type Run } from '../workflow/run.ts'
 import { startOf } from '../workflow/stored-start.ts'
 
 const REMEMBERED_DUPLICATES = 1_000
@@ -141,9 +142,11 @@ export class StoredStarts {
     mode: StartMode | undefined,
   ): boolean {
     checkRootKey(self.key)
-    const run = asRun(self.state)
     const [ticket, after] = this.#orderOf(kind, self)
     const replaces = mode?.replace === true
+    // Calls do not wait for a send, so a signal or a read would still find the old run.
+    if (replaces && requests === undefined && isReplaceable(asRun(self.state))) clearRun(self)
+    const run = asRun(self.state)
     if (!replaces && (isStarted(run) || requests?.hasStart === true)) {
       setNewest(this.#duplicates, ticket, after, REMEMBERED_DUPLICATES)
       return false
@@ -157,7 +160,10 @@ export class StoredStarts {
     if (isRequest) {
       const payload = encodeValue({ type: 'start', args, mode, origin }, `the start of ${kind.name}`)
       Transaction.addRequest(self, numberAfter(requests.last, newId()), [ticket, payload])
-    } else Transaction.sendTo(self, kind.name, self.key, startCall(args, origin, mode))
+    } else {
+      const send = Transaction.sendTo(self, kind.name, self.key, startCall(args, origin, mode))
+      if (replaces && run.begunAt === undefined) run.replacingSend = send
+    }
     return true
   }
 
@@ -165,6 +171,10 @@ export class StoredStarts {
     const [ticket, after = this.#lastTickets.get(name)] = Transaction.startOrderOf(self) ?? [nextTicket(self.now)]
     return [ticket, after !== undefined && this.#duplicates.has(after) ? this.#duplicates.get(after) : after]
   }
+}
+
+function isReplaceable(run: Run): boolean {
+  return hasEnded(run) && !isInUse(run) && run.successor === undefined
 }
 
 function requestFinder(inbox: StoredInbox): (path: string) => Promise<Requests> {

@@ -110,13 +110,18 @@ export function isQueueKey(key: string): boolean {
 
 /** @throws InvalidArgument if a run with this key could collide with a child or a queue */
 export function checkRootKey(key: string): void {
-  if (!isQueueKey(key) && !CHILD_PART.test(key)) return
+  if (isRootKey(key)) return
   const cure = "use a key without '/NAME::'"
   throw aboutRequest(
     new InvalidArgument(
       `the key ${JSON.stringify(key)} has the form of a child's, which only its parent starts: ${cure}`,
     ),
   )
+}
+
+/** Whether a key is that of a run without a parent. */
+export function isRootKey(key: string): boolean {
+  return !isQueueKey(key) && !CHILD_PART.test(key)
 }
 
 function escapeName(name: string): string {

@@ -162,6 +162,7 @@ export class Replica {
       kinds: () => [...this.#served.keys()].filter((name) => this.#served.get(name)!.mismatch === undefined),
       countsOf: (kind) => this.#served.get(kind)!.counts,
       receiptTime: () => replicaStore.purger.now(),
+      catchUp: (work) => this.#inbox?.catchUpBefore(work),
     })
     runtime.atEnd(async () => {
       const last = [this.#calls.commits.idle(), this.#timers.idle(), this.#untilRunsIdle()]
@@ -471,7 +472,7 @@ export class Replica {
     const { Inbox } = await import('../workflow/inbox/inbox.ts')
     const { scope } = this.#runtime
     const { clock } = this.#replicaStore
-    this.#inbox = new Inbox({ scope, stored, calls: this.#calls, clock, owners: this.#timers.owners })
+    this.#inbox = new Inbox({ scope, stored, calls: this.#calls, clock, host: this.runs, owners: this.#timers.owners })
     this.runs.hasRequests = this.#inbox.hasRequests
   }
 

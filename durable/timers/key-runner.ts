@@ -39,6 +39,8 @@ export interface RunnerContext {
   /** Limits the keys that run a function at a time. */
   readonly permitsOf: (work: Work) => Semaphore
   readonly loadLimits: () => Promise<Limits>
+  /** Applies what must reach a key before this timer or send. @throws StoreFailed */
+  readonly catchUp: (work: Work) => Promise<void> | undefined
 }
 
 /** Works through the due timers of one key. It decides which get an attempt, in which batches, and at what pace. */
@@ -89,6 +91,7 @@ export class KeyRunner {
     if (status.type === 'running') return await recorder.recordAbandonedClaim(work)
     if (isSpent(work, work.timer)) return await this.#giveUp(work)
     if (limitOf(work) !== undefined) return await this.#runWithinLimit(work)
+    await this.#context.catchUp(work)
     await this.#conclude(await this.#runBatch(work))
   }
 

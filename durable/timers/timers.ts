@@ -35,7 +35,7 @@ import { type FoundTimer, limitOf, type Work, workOf } from './work.ts'
  */
 const MAX_FIRING_KEYS = 1_024
 
-export interface TimersOptions {
+export interface TimersOptions extends Pick<RunnerContext, 'catchUp'> {
   readonly runtime: ActorRuntime
   readonly directory: ReplicaDirectory
   readonly liveness: Liveness
@@ -66,7 +66,8 @@ export class Timers {
   /** Loaded only if a kind has the option. */
   #limits: Limits | undefined
 
-  constructor({ runtime, directory, liveness, store, calls, clock, kinds, countsOf, receiptTime }: TimersOptions) {
+  constructor(options: TimersOptions) {
+    const { runtime, directory, liveness, store, calls, clock, kinds, countsOf, receiptTime, catchUp } = options
     const { scope } = runtime
     const owners = new Owners(runtime, directory, () => (clock.isRight ? kinds() : []))
     const swaps = new Swaps(store)
@@ -87,6 +88,7 @@ export class Timers {
       liveness,
       loads,
       retryLog,
+      catchUp,
       turns: new TimerTurns({ runtime, calls, swaps, retryLog, clock, receiptTime, heartbeat: liveness.heartbeat }),
       recorder: new AttemptRecorder({ runtime, queues, owners, swaps, loads, retryLog, clock, countsOf, offer }),
       permitsOf: (work) => this.#permitsOf(work),

@@ -192,13 +192,14 @@ export class Transaction implements Self<unknown> {
     this.#timers = undefined
   }
 
-  /** Like {@link send}, for a kind whose code this process may lack. */
-  static sendTo(given: Self<unknown>, kind: string, key: string, call: StoredCall): void {
+  /** Like {@link send}, for a kind whose code this process may lack. Returns the send's stored name. */
+  static sendTo(given: Self<unknown>, kind: string, key: string, call: StoredCall): string {
     const self = given as Transaction
     self.#context.checkTarget(kind)
     const timer = self.#schedule(pathOf(kind, key), undefined, self.now, call)
     self.#sends ??= []
     self.#sends.push(timer)
+    return timer.name
   }
 
   /** Sends a run's start, in order with this row's other starts. */

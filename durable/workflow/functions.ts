@@ -4,12 +4,13 @@ import type { Self } from '../kind/entity-types.ts'
 import type { Kind } from '../kind/kind.ts'
 import { isQueueKey } from '../kind/run-names.ts'
 import type { StartOrder } from '../kind/run-requests.ts'
+import { willFire } from '../store/timer-status.ts'
 import { passDeadlines } from './deadlines.ts'
 import { applyRequest, postponeTimer, timeOfRequest } from './inbox/apply-request.ts'
 import type { MessageName, QueueMessages, RunMessages } from './messages.ts'
 import { advance, requeue, showLongStep } from './operations.ts'
 import { RunRow } from './run-row.ts'
-import { isOpen } from './run.ts'
+import { isDelayed, isOpen } from './run.ts'
 import type { RunHost, WorkflowRow } from './workflow-row.ts'
 import * as queue from './queue/queue-row.ts'
 import * as slots from './queue/slots.ts'
@@ -74,13 +75,20 @@ export interface Message {
 export function applyMessage(kind: Kind, host: RunHost, self: Self<unknown>, message: Message): unknown {
   if (isQueueKey(self.key)) return handle(new queue.QueueRow(kind, host, self), OF_QUEUES, message)
   const row = new RunRow(kind, host, self)
-  const mayTimeOut = message.name === '$timer' && row.run.wait?.type === 'receive' && row.now >= row.run.wait.until
-  const lookUp = mayTimeOut ? host.hasRequests?.(row.path) : undefined
+  const lookUp = message.name === '$timer' ? lookForRequests(row) : undefined
   if (lookUp === undefined) return applyToRun(row, message)
   return lookUp.then((hasRequests) => (hasRequests ? postponeTimer(row) : applyToRun(row, message)))
 }
 
-/** Notes a send's replacement or cancel. Sends do not wait for a run's requests, so an older request may follow. */
+/** Whether the store has a request that must apply before a wait times out, or a delayed run begins. */
+function lookForRequests({ run, host, path, now }: RunRow): Promise<boolean> | undefined {
+  if (run.wait === undefined || now < run.wait.until) return undefined
+  if (run.wait.type !== 'receive' && !isDelayed(run)) return undefined
+  if (run.replacingSend === undefined || !isDelayed(run)) return host.hasRequests?.(path)
+  return host.loadTimer({ path, name: run.replacingSend }).then((send) => send !== undefined && willFire(send))
+}
+
+/** Notes a send's replacement or cancel. An older request may follow, if its transaction was still open. */
 function asSend<Args extends unknown[]>(handler: (row: RunRow, ...args: Args) => void): typeof handler {
   return (row, ...args) => {
     const before = row.run.decidedAt

@@ -6,7 +6,7 @@ import type { Assignment, Fence } from './operation-types.ts'
 import { drivenRun } from './operations.ts'
 import { retryStuck } from './requests.ts'
 import { DOUBT_CHECK_MS, type RunRow, STUCK_RETRY_MS } from './run-row.ts'
-import { isDrivenBy, isOpen, type Run, type RunningRun } from './run.ts'
+import { isDrivenBy, isDelayed, isOpen, type Run, type RunningRun } from './run.ts'
 import { isSuspect, STUCK_AFTER_CRASHES } from './suspects.ts'
 
 /** The replicas that a run remembers not to fit. */
@@ -15,6 +15,7 @@ const MAX_MISFITS = 256
 /** Deletes an expired run, tries a stuck one again, or checks the driver. `settle` then sees to the waits and deadlines. */
 export function onTimer(row: RunRow): void {
   const { run } = row
+  if (isDelayed(run) && row.now >= run.wait!.until) return row.wake()
   if (row.now < run.checkAt) return
   if (!isOpen(run)) row.delete()
   else if (run.status === 'stuck') retryStuck(row)

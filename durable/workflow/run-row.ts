@@ -189,7 +189,8 @@ export class RunRow extends WorkflowRow {
     const nurseries = isOpen(run) ? run.nurseries : []
     if (nurseries.length > 0) passDeadlines(run, now)
     for (const nursery of nurseries) this.#passCancelOn(nursery)
-    if (run.status === 'waiting' && isReady(run, run.wait, now)) this.wake()
+    // Only its timer ends a start's delay, because that waits for any stored replacement or cancel.
+    if (run.status === 'waiting' && !isDelayed(run) && isReady(run, run.wait, now)) this.wake()
     const deadlines = nurseries.map(deadlineOf)
     this.setTimer(Math.min(run.checkAt, run.status === 'waiting' ? run.wait.until : Infinity, ...deadlines))
   }

@@ -1,6 +1,7 @@
 // The row of a run. Whatever can grow is in its journal, so that a step writes little. See docs/internals/workflows.md.
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
+import type { Self } from '../kind/entity-types.ts'
 import { baseNameOf } from '../kind/run-names.ts'
 import type { Cancel, Origin, Parent, StartOrder } from '../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
@@ -145,6 +146,8 @@ export interface Successor {
 interface Starts {
   /** Set on a `new` row if a caller without a replica has stored its start as a send. */
   isStarting?: true
+  /** The name of the last send with `replace` that such a caller has stored before the run began. */
+  replacingSend?: string
   successor?: Successor
   /** The ticket of the newest replacement or cancel. A replacement that was sent before it is outdated. */
   decidedAt?: number | undefined
@@ -291,6 +294,18 @@ export function isOpen(run: Run): boolean {
 /** Whether a plain start of its key is a duplicate. */
 export function isStarted(run: Run): boolean {
   return run.status !== 'new' || run.isStarting === true
+}
+
+/** Whether a run has begun and not ended, or was killed and may still need its journal to kill its children. */
+export function isInUse(run: Run): boolean {
+  return hasEnded(run) ? run.nurseries.some((nursery) => nursery.open > 0) : run.begunAt !== undefined
+}
+
+/** Deletes an ended run for the next. An erase must still find its children. */
+export function clearRun(self: Self<unknown>): void {
+  const { decidedAt, sentAt, workflows } = asRun(self.state)
+  self.delete()
+  Object.assign(asRun(self.state), { decidedAt, sentAt, workflows, isCounted: false })
 }
 
 /** Whether it waits for its start's `delayMs`. */

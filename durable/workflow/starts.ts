@@ -16,7 +16,7 @@ import { encodeValue } from './journal.ts'
 import { place, placementOf } from './queue/placement.ts'
 import { restartRun } from './restart.ts'
 import type { RunRow } from './run-row.ts'
-import { isOpen, isStarted, type Run, RUN_SCOPE } from './run.ts'
+import { clearRun, isInUse, isOpen, isStarted, type Run, RUN_SCOPE } from './run.ts'
 import { loadSuccessorArguments, storeSuccessor } from './successor.ts'
 
 /** A call's ticket that is further from the replica's time is from a wrong clock, and is ignored. */
@@ -31,6 +31,8 @@ interface Start {
   readonly hasCaller: boolean
   /** When the run may begin. Only a start with options has it. */
   readonly dueAt?: number
+  /** Set if the run must wait for its timer, even if that is overdue. */
+  readonly hasDelay?: boolean
 }
 
 /** Starts a run for a caller. Returns false if it was started before. */
@@ -44,7 +46,7 @@ export function startWith(row: RunRow, options: RunStartOptions, ...args: unknow
 
 /** Starts a run for a parent, an entity, or a caller that had no replica. */
 export function begin(row: RunRow, args: readonly unknown[], origin: Origin, mode?: StartMode): void {
-  if (row.hasExpired) clear(row)
+  if (row.hasExpired) clearRun(row.self)
   if (origin.parent !== undefined && !adopt(row, origin.parent))
     throw new GreenroomError('ENTITY_BUSY', 'a child of an earlier run with the same key has not ended yet')
   const order = origin.order && orderOfSend(origin.order, row.now)
@@ -55,7 +57,7 @@ export function begin(row: RunRow, args: readonly unknown[], origin: Origin, mod
 
 /** Records a start whose arguments were refused as a failed run, unless it is a duplicate. Nobody could catch the error. */
 export function refuseStart(row: RunRow, error: unknown): void {
-  if (row.hasExpired) clear(row)
+  if (row.hasExpired) clearRun(row.self)
   if (isStarted(row.run)) return
   open(row, {})
   fail(row, error)
@@ -66,7 +68,7 @@ export async function succeed(row: RunRow): Promise<void> {
   const { successor } = row.run
   if (successor === undefined || !hasEnded(row.run)) return
   const args = await loadSuccessorArguments(row)
-  clear(row)
+  clearRun(row.self)
   launch(row, { ...successor, args, hasCaller: false })
 }
 
@@ -82,7 +84,7 @@ export function adopt(row: RunRow, parent: Parent): boolean {
 function startForCaller(row: RunRow, args: readonly unknown[], mode: StartMode | undefined): boolean {
   const { self, now } = row
   checkRootKey(self.key)
-  if (row.hasExpired) clear(row)
+  if (row.hasExpired) clearRun(row.self)
   const sent = Transaction.startOrderOf(self)
   const order = sent && Math.abs(sent[0] / 1_000 - now) <= MAX_TICKET_OFFSET_MS ? sent : undefined
   const origin = { user: self.user, trace: currentTracing()?.trace, order }
@@ -111,7 +113,7 @@ function apply(row: RunRow, given: Start, mode: StartMode | undefined): void {
   const ticket = Math.min(origin.order?.[0] ?? Infinity, nextTicket(row.now))
   const askedAt = hasCaller ? row.now : Math.min(row.now, Math.ceil(ticket / 1_000))
   const order = mode.delayMs === 0 ? origin.order : ([ticket + 1_000 * mode.delayMs] as const)
-  const timed = { ...given, origin: { ...origin, order }, dueAt: askedAt + mode.delayMs }
+  const timed = { ...given, origin: { ...origin, order }, dueAt: askedAt + mode.delayMs, hasDelay: mode.delayMs > 0 }
   const isOutdated = !hasCaller && ticket < (row.run.decidedAt ?? 0)
   if (mode.replace && !isOutdated) replace(row, timed, ticket)
   else if (row.run.status === 'new') launch(row, timed)
@@ -120,15 +122,10 @@ function apply(row: RunRow, given: Start, mode: StartMode | undefined): void {
 function replace(row: RunRow, given: Required<Start>, ticket: number): void {
   row.run.decidedAt = ticket
   if (isInUse(row.run)) return startAfterEnd(row, given)
-  if (hasEnded(row.run)) clear(row)
+  if (hasEnded(row.run)) clearRun(row.self)
   // A cancel that was waiting for a start was meant for an earlier one.
   delete row.run.cancel
   launch(row, given)
-}
-
-/** Whether a run has begun and not ended, or was killed and may still need its journal to kill its children. */
-function isInUse(run: Run): boolean {
-  return hasEnded(run) ? run.nurseries.some((nursery) => nursery.open > 0) : run.begunAt !== undefined
 }
 
 function startAfterEnd(row: RunRow, { args, origin, dueAt, hasCaller }: Required<Start>): void {
@@ -138,15 +135,8 @@ function startAfterEnd(row: RunRow, { args, origin, dueAt, hasCaller }: Required
   storeSuccessor(row, args, { origin: { ...origin, order }, dueAt })
 }
 
-/** Deletes an ended run for the next. An erase must still find its children. */
-function clear(row: RunRow): void {
-  const { decidedAt, sentAt, workflows } = row.run
-  row.delete()
-  Object.assign(row.run, { decidedAt, sentAt, workflows, isCounted: false })
-}
-
 /** Starts a run that is new or has not begun, or ends it if a cancel has come first. */
-function launch(row: RunRow, { args, origin, hasCaller, dueAt }: Start): void {
+function launch(row: RunRow, { args, origin, hasCaller, dueAt, hasDelay }: Start): void {
   const { run, kind, now } = row
   const isNew = run.status === 'new'
   const storedTicket = run.isStarting && origin.order?.[0]
@@ -161,7 +151,7 @@ function launch(row: RunRow, { args, origin, hasCaller, dueAt }: Start): void {
     if (hasCaller) throw error
     return fail(row, error)
   }
-  if (dueAt === undefined || dueAt <= now) row.wake()
+  if (dueAt === undefined || (dueAt <= now && hasDelay !== true)) row.wake()
   if (storedTicket !== undefined) backdate(run, storedTicket)
 }
 

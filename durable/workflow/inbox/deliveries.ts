@@ -13,12 +13,13 @@ import type { StoreClock } from '../../store/store-clock.ts'
 import { type StoredTimer, StoreFailed } from '../../store/store.ts'
 import type { Calls } from '../../transaction/calls.ts'
 import { describeRun, type RunRef } from '../local-calls.ts'
+import type { RunHost } from '../workflow-row.ts'
 import { readRequest, ticketOf } from './read-request.ts'
 
 export interface Delivery {
   readonly request: StoredTimer
-  /** Its workflow's request before it, which a queue then takes first. */
-  readonly previous?: StoredTimer | undefined
+  /** The ticket of its workflow's request before it, which a queue then takes first. */
+  readonly after?: number | undefined
 }
 
 export interface DeliveryOptions {
@@ -26,6 +27,7 @@ export interface DeliveryOptions {
   readonly stored: StoredInbox
   readonly calls: Calls
   readonly clock: StoreClock
+  readonly host: Pick<RunHost, 'queueOf'>
 }
 
 export class Deliveries {
@@ -66,12 +68,14 @@ export class Deliveries {
       if (!(error instanceof InvalidArgument || error instanceof LimitExceeded)) throw error
       areaLog('store').error(`a transaction's request to ${describeRun(ref)} is dropped, because ${error.message}`)
       await this.#options.stored.drop(delivery.request)
+      // The next start would otherwise wait for it.
+      this.#options.host.queueOf(ref.kind).report(['passed', [ticketOf(delivery.request), delivery.after]])
     }
   }
 
-  async #apply(ref: RunRef, { request, previous }: Delivery): Promise<void> {
+  async #apply(ref: RunRef, { request, after }: Delivery): Promise<void> {
     const { scope, calls, clock } = this.#options
-    const args = [await readRequest(ref.kind, request), [ticketOf(request), previous && ticketOf(previous)]]
+    const args = [await readRequest(ref.kind, request), [ticketOf(request), after]]
     const call = { ...ref, name: '$request', args, callId: '', lastRun: 0, chain: [], timer: request }
     for (let refusals = 0; ; refusals++) {
       if (clock.isInDoubt) await clock.settle()

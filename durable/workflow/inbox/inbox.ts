@@ -4,10 +4,14 @@ import type { BackgroundTask } from '../../../node/async/background-task.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import type { Refusal } from '../../kind/protocol.ts'
+import { isRootKey } from '../../kind/run-names.ts'
 import { RetryLog, storeTask } from '../../store/retry-log.ts'
+import type { StoredTimer } from '../../store/store.ts'
 import type { Owners } from '../../timers/owners.ts'
+import type { Work } from '../../timers/work.ts'
 import { Batcher, storeRefusal } from '../../transaction/batches.ts'
 import { Deliveries, type Delivery, type DeliveryOptions } from './deliveries.ts'
+import { ticketOf } from './read-request.ts'
 
 /** How often a replica looks for requests, with one query for all workflows. @limit Internal */
 const INBOX_POLL_MS = 250
@@ -20,6 +24,8 @@ const INBOX_TAKE_OVER_MS = 400
 const INBOX_WARNING_MS = 30_000
 /** How often a replica deletes the results of `once` that have no run. @limit Internal */
 const ORPHAN_SWEEP_MS = 60_000
+/** The messages with which an entity starts and cancels a run. */
+const SENT_REQUESTS: ReadonlySet<string> = new Set(['$begin', '$beginWith', '$stop'])
 
 export interface InboxOptions extends DeliveryOptions {
   readonly owners: Owners
@@ -32,6 +38,12 @@ interface Head {
   warning?: string
 }
 
+/** A request as this replica has first seen it. The one before it may since have left the store, but not yet reached the queue. */
+interface Seen extends Pick<Delivery, 'after'> {
+  /** By `performance.now()`. */
+  readonly since: number
+}
+
 export class Inbox {
   readonly #options: InboxOptions
   readonly #deliveries: Deliveries
@@ -39,8 +51,8 @@ export class Inbox {
   readonly #log: RetryLog
   /** By workflow, so that one's backlog delays no other. */
   readonly #drains = new Map<string, BackgroundTask>()
-  /** By workflow, when each request of its last page was first seen. */
-  readonly #seen = new Map<string, ReadonlyMap<string, number>>()
+  /** By workflow and id, the requests of the last page. */
+  readonly #seen = new Map<string, ReadonlyMap<string, Seen>>()
   /** By workflow, for those that this replica does not serve. */
   #heads = new Map<string, Head>()
   /** By `performance.now()`. Until then, a poll first asks whether there are news. */
@@ -69,6 +81,11 @@ export class Inbox {
     return await untilCancelled(currentScope(), this.#catchUp(path).catch(storeRefusal))
   }
 
+  /** Applies the requests that are older than an entity's start or cancel of their run. @throws StoreFailed */
+  async catchUpBefore({ timer, key, functionName }: Work): Promise<void> {
+    if (SENT_REQUESTS.has(functionName) && isRootKey(key)) await this.#catchUp(timer.path, timer.due)
+  }
+
   /** @throws StoreFailed */
   readonly hasRequests = async (path: string): Promise<boolean> => (await this.#lookUps.ask(path)) !== undefined
 
@@ -76,10 +93,11 @@ export class Inbox {
     return [...this.#heads.values()].flatMap(({ warning }) => warning ?? [])
   }
 
-  async #catchUp(path: string): Promise<undefined> {
+  async #catchUp(path: string, untilMs = Infinity): Promise<undefined> {
     if (!(await this.hasRequests(path))) return
     const requests = await this.#options.stored.ofRun(path)
-    const deliveries = requests.map((request) => ({ request }))
+    const last = requests.findLastIndex((request) => Math.floor(ticketOf(request) / 1_000) <= untilMs)
+    const deliveries = requests.slice(0, last + 1).map((request) => ({ request }))
     await this.#deliveries.deliver(path, deliveries)
   }
 
@@ -125,11 +143,12 @@ export class Inbox {
     const { stored, owners } = this.#options
     const page = await stored.ofWorkflow(workflow)
     const now = performance.now()
-    const seen = new Map(page.map(({ id }) => [id, this.#seen.get(workflow)?.get(id) ?? now]))
+    const seeNew = (previous: StoredTimer | undefined): Seen => ({ since: now, after: previous && ticketOf(previous) })
+    const seen = new Map(page.map(({ id }, at) => [id, this.#seen.get(workflow)?.get(id) ?? seeNew(page[at - 1])]))
     this.#seen.set(workflow, seen)
     const isDue = ({ request }: Delivery): boolean =>
-      owners.isOwn(request) || now - seen.get(request.id)! >= INBOX_TAKE_OVER_MS
-    const deliveries = page.map((request, at) => ({ request, previous: page[at - 1] }))
+      owners.isOwn(request) || now - seen.get(request.id)!.since >= INBOX_TAKE_OVER_MS
+    const deliveries = page.map((request) => ({ request, after: seen.get(request.id)!.after }))
     const runs = Map.groupBy(deliveries, ({ request }) => request.path)
     return [...runs].filter(([path, [first]]) => !this.#deliveries.isBusy(path) && isDue(first!))
   }

@@ -179,6 +179,43 @@ test("an entity's debounce is not undone by an older one in a transaction", asyn
   expect(begun).toEqual(['new'])
 })
 
+test("an entity's start does not overtake a committed one", async () => {
+  const { job, begun } = declareEcho()
+  const send = (self: Self<object>) => self.start(job.get(self.key), 'second')
+  const senders = entity({ url: import.meta.url }, 'sender', { send }, { initial: () => ({}) })
+  const { act, client } = await serveApplication(postgres(), [job, senders], { count: 2 })
+  await act(async () => {
+    for (const key of 'abcde') {
+      await transact(client, () => job.get(key).with({ transaction: client }).start('first'))
+      await senders.get(key).run(send)
+    }
+  })
+  await eventually('all have begun', () => begun.length === 5)
+  expect(begun).not.toContain('second')
+})
+
+test('an overdue start that was cancelled without a replica never begins', async () => {
+  const { job, begun } = declareEcho()
+  const { act, client, start } = await serveApplication(postgres(), [job], { count: 0 })
+  const run = job.get('1').with({ transaction: client, delayMs: 1 })
+  await act(() => transact(client, () => run.start(1).then(() => run.cancel())))
+  await start('a')
+  await act(() => until(run, 'cancelled'))
+  expect(begun).toEqual([])
+})
+
+test('a start behind a damaged request is not overtaken by a later one', async () => {
+  const { job, begun } = declareEcho({ limits: { atOnce: 1 } })
+  const { client, requests } = await serveApplication(postgres(), [job])
+  await client.query(`
+    select greenroom.request(null, pg_current_xact_id()::text, 'job/damaged', 'x');
+    select greenroom.start('job', '0', '[0]')`)
+  await eventually('both are taken', async () => (await requests()) === 0)
+  await client.query("select greenroom.start('job', '1', '[1]')")
+  await eventually('both have begun', () => begun.length === 2)
+  expect(begun).toEqual([0, 1])
+})
+
 test('requests keep their order when their sequence begins anew, as after logical replication', async () => {
   const job = declare('job', async (flow) => [await flow.receive('next'), await flow.receive('next')])
   const { act, client, start } = await serveApplication(postgres(), [job], { count: 0 })

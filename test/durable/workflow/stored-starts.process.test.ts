@@ -7,6 +7,7 @@ import { Replica } from '../../../durable/replica/replica.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 import { eventually } from '../../support/eventually.ts'
+import { deadline } from '../../support/headroom.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { DAY, declare, gate, range, serve, until } from './support.ts'
@@ -70,6 +71,41 @@ describe.each(['SQLite', 'PostgreSQL'])('in a new %s database', (database) => {
     await act(() => job.get('1').result())
     await act(() => until(job.get('late'), 'waiting'))
     expect(begun).toEqual([2])
+  })
+
+  test('only the last debounce runs, although all are overdue when a worker comes', async (context) => {
+    const { job, begun, act, start } = await withoutWorker(await newStore(context))
+    const debounce = (key: string, number: number, delayMs = 1) =>
+      job.get(key).with({ delayMs, replace: true }).start(number)
+    const first = await start('a')
+    await act(() => debounce('applied', -1, deadline(500)))
+    const overdue = Date.now() + deadline(500)
+    await first.leave()
+    await act(async () => {
+      await debounce('stored', -2)
+      // These fill a page of the store between the two.
+      await Promise.all(range(1_100).map((at) => debounce(`${at}`, -3, DAY)))
+      await Promise.all([debounce('applied', 1), debounce('stored', 2)])
+    })
+    await eventually('the first is overdue', () => Date.now() > overdue)
+    await start('b')
+    await eventually('the last have begun', () => begun.includes(1) && begun.includes(2))
+    expect(begun).toHaveLength(2)
+  })
+
+  test('a signal and a result are those of a stored replacement, and not of the ended run', async (context) => {
+    const job = declare('job', (flow) => flow.receive('next'))
+    const { act, start, replicas } = await serve([job], { store: await newStore(context) })
+    const run = job.get('1')
+    await act(() => Promise.all([run.start(), run.signal('next', 'old'), run.result()]))
+    await replicas[0]!.leave()
+    await act(async () => {
+      await Promise.all(range(1_100).map((at) => job.get(`earlier ${at}`).with({ delayMs: DAY }).start()))
+      await run.with({ replace: true }).start()
+    })
+    const answers = act(() => Promise.all([run.signal('next', 'new'), run.result()]))
+    await start('b')
+    expect(await answers).toEqual([true, 'new'])
   })
 
   test.for(['before', 'after'])(
