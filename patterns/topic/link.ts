@@ -172,8 +172,12 @@ export class TopicLink {
     await this.#progress.until(() => !this.isCongested)
   }
 
-  /** Waits until the peer has confirmed the messages so far, of one publisher or of all, or has stalled. */
-  async flush(publisher?: string): Promise<void> {
+  /**
+   * Waits until the peer has confirmed the messages so far, of one publisher or of all, or has stalled.
+   *
+   * @param onStall is awaited at each stall. The flush goes on if the peer has answered by then.
+   */
+  async flush(publisher?: string, onStall?: (peerId: string) => Promise<void>): Promise<void> {
     const ends: [Feed, number][] = []
     for (const feed of this.#pending) {
       const end = publisher === undefined ? feed.sequence.end : endOf(feed, publisher)
@@ -181,8 +185,12 @@ export class TopicLink {
     }
     if (ends.length > 0) this.#send()
     for (const [feed, end] of ends) {
-      if (this.#isStalled) return
-      await this.#progress.until(() => this.#isStalled || feed.confirmed >= end || !this.#pending.has(feed))
+      const isDone = (): boolean => feed.confirmed >= end || !this.#pending.has(feed)
+      while (!isDone()) {
+        if (this.#isStalled && !this.peer.isClosed) await onStall?.(this.peer.id)
+        if (this.#isStalled) return
+        await this.#progress.until(() => this.#isStalled || isDone())
+      }
     }
   }
 

@@ -1,5 +1,6 @@
 import { explainNoRoute } from '../../discovery/lookup/warn-unreachable.ts'
-import { areaLog } from '../../node/actor/log.ts'
+import { areaLog, SLOW_CODE, warnOfSlowness } from '../../node/actor/log.ts'
+import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -9,24 +10,29 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
  * @limit Internal
  */
 const TOPIC_NO_ROUTE_MS = 6_000
-/** The same for a root that has been reported already. */
+/** How much longer a connected root may stay silent. By then, a link that drops packets is bypassed or aborted. @limit Internal */
+const TOPIC_SILENT_LINK_MS = 25_000
+/** The time for a root that has been reported already. */
 const RECHECK_MS = 1_000
 /** Milliseconds between dials. */
 const REDIAL_MS = 500
 
 /**
- * Finds the roots that are alive, but to which this one cannot connect, and warns of each once.
+ * Finds the roots that are alive, but which this one cannot reach, and warns of each once.
  *
- * A failed dial alone may mean a death or a short outage. So the dials must fail for longer than the root's watchers
- * need to suspect it.
+ * A failed dial or a silent connection may also mean a death, a frozen process or a short outage. So it must last for
+ * longer than the root's watchers need to suspect it.
  */
 export class MissingRoutes {
   readonly #runtime: ActorRuntime
   readonly #scope: CancelScope
+  readonly #isStalled: (peerId: string) => boolean
   readonly #checks = new Map<string, Promise<boolean>>()
   readonly #missing = new Set<string>()
 
-  constructor(runtime: ActorRuntime, scope: CancelScope) {
+  /** @param isStalled whether a root has stopped confirming messages */
+  constructor(runtime: ActorRuntime, scope: CancelScope, isStalled: (peerId: string) => boolean) {
+    this.#isStalled = isStalled
     this.#runtime = runtime
     this.#scope = scope
   }
@@ -38,7 +44,7 @@ export class MissingRoutes {
 
   /** Call it with each call to a root. It checks the route in the background, unless that is known to be missing. */
   watch(peerId: string): void {
-    if (this.#runtime.network.isConnected(peerId)) this.#missing.delete(peerId)
+    if (this.#runtime.network.isConnected(peerId) && !this.#isStalled(peerId)) this.#missing.delete(peerId)
     else if (!this.#missing.has(peerId)) void this.isMissing(peerId)
   }
 
@@ -58,15 +64,34 @@ export class MissingRoutes {
     return explainNoRoute(this.#runtime.discovery, peerId)
   }
 
+  /** Reports a root for which a flush has stopped waiting, because it may be dead. */
+  warnOfSilence(peerId: string): void {
+    const record = this.#runtime.discovery.state.registry.get(peerId)
+    if (record?.status !== 'up') return
+    const ends = `from ${this.#runtime.self.name} are not confirmed by ${record.name}`
+    warnRarely(
+      this,
+      'actor',
+      `topic messages ${ends}, which is frozen, dead or cut off: check its process and its network ${SLOW_CODE}`,
+    )
+  }
+
   async #check(peerId: string): Promise<boolean> {
-    await this.#dialFor(this.#missing.has(peerId) ? RECHECK_MS : this.#patienceMs(), peerId)
+    await (this.#missing.has(peerId) ? this.#dialFor(RECHECK_MS, peerId) : this.#waitForRoute(peerId))
     if (!this.#isAliveWithoutRoute(peerId)) {
-      if (this.#runtime.network.hasRoute(peerId)) this.#missing.delete(peerId)
+      if (this.#isReached(peerId)) this.#missing.delete(peerId)
       return false
     }
     if (!this.#missing.has(peerId)) areaLog('actor').warn(`topic messages are not delivered: ${this.explain(peerId)}`)
     this.#missing.add(peerId)
     return true
+  }
+
+  async #waitForRoute(peerId: string): Promise<void> {
+    await this.#dialFor(this.#patienceMs(), peerId)
+    if (!this.#isAliveWithoutRoute(peerId) || !this.#runtime.network.hasRoute(peerId)) return
+    warnOfSlowness('actor', `topic messages are delayed, because a connection is silent: ${this.explain(peerId)}`)
+    await this.#dialFor(TOPIC_SILENT_LINK_MS, peerId)
   }
 
   #patienceMs(): number {
@@ -79,7 +104,7 @@ export class MissingRoutes {
     let isDialling = false
     for (let left = ms; left > 0 && this.#isAliveWithoutRoute(peerId); left -= REDIAL_MS) {
       const connected = Promise.withResolvers<unknown>()
-      if (!isDialling) {
+      if (!isDialling && !this.#runtime.network.hasRoute(peerId)) {
         isDialling = true
         void this.#runtime.network
           .reach(peerId, [], this.#scope.signal)
@@ -95,9 +120,12 @@ export class MissingRoutes {
   }
 
   #isAliveWithoutRoute(peerId: string): boolean {
-    const { network, discovery } = this.#runtime
-    const { registry, liveness } = discovery.state
+    const { registry, liveness } = this.#runtime.discovery.state
     const isAlive = registry.get(peerId)?.status === 'up' && !liveness.suspicions.has(peerId)
-    return isAlive && !this.#scope.cancelled && !network.hasRoute(peerId)
+    return isAlive && !this.#scope.cancelled && !this.#isReached(peerId)
+  }
+
+  #isReached(peerId: string): boolean {
+    return this.#runtime.network.hasRoute(peerId) && !this.#isStalled(peerId)
   }
 }

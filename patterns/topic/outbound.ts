@@ -134,8 +134,12 @@ export class Outbound {
     )
   }
 
-  async flush(publisher?: string): Promise<void> {
-    await Promise.all(this.#links.values().map((link) => link.flush(publisher)))
+  async flush(publisher?: string, onStall?: (peerId: string) => Promise<void>): Promise<void> {
+    await Promise.all(this.#links.values().map((link) => link.flush(publisher, onStall)))
+  }
+
+  isStalled(peerId: string): boolean {
+    return this.#links.get(peerId)?.isBehind() === true
   }
 
   /** The peers that have stalled before they confirmed all messages of one publisher, or of any. */

@@ -28,7 +28,7 @@ const TOPIC_ROOT_PACE_MS = 1_500
 /** How long `flush()` waits for the children in its own tree. @limit Internal */
 // Their root keeps the messages anyway.
 const TOPIC_CHILD_STALL_MS = 1_000
-/** How long `flush()` waits for a root that does not answer. @limit Internal */
+/** After this long without a root's answer, `flush()` waits only if the mesh takes that root for alive. @limit Internal */
 const TOPIC_ROOT_STALL_MS = 3_000
 
 /** Routes the topics of a whole tree: to and from other roots, and down to the descendants that subscribe. */
@@ -61,7 +61,7 @@ export class RootRouter implements Router {
       () => this.#childInterests.review(),
     )
     grants.onShow.push(() => this.#directory.callAll())
-    this.#routes = new MissingRoutes(runtime, scope)
+    this.#routes = new MissingRoutes(runtime, scope, (peerId) => this.#isStalled(peerId))
     this.#waiting = new WaitingSubscribers(discovery)
     const connect = (peerId: string): Peer => new Peer(runtime, scope, peerId, (id) => this.#routes.watch(id))
     const gossip = new TopicGossip(
@@ -89,6 +89,7 @@ export class RootRouter implements Router {
     )
     this.#directory = new RootDirectory(discovery, this.inbound, connect, (peerId, interests) => {
       this.#waiting.heardFrom(peerId)
+      this.#published.forget(peerId)
       if (grants.isRequired) this.#rootInterests.update(peerId, interests)
       else this.#toRoots.update(peerId, interests)
       if (interests.length > 0) network.introduce(peerId)
@@ -140,11 +141,10 @@ export class RootRouter implements Router {
   }
 
   async flush(publisher?: string): Promise<void> {
-    await Promise.all([
-      this.#published.announced().then(async () => await this.#toRoots.flush(publisher)),
+    const [[first, ...others]] = await Promise.all([
+      this.#published.announced().then(async () => await this.#flushToRoots(publisher)),
       waitAtMost(TOPIC_CHILD_STALL_MS, this.#toChildren.flush(publisher)),
     ])
-    const [first, ...others] = await this.#subscribersWithoutRoute(publisher)
     if (first === undefined) return
     const more = others.length > 0 ? `, nor ${others.length} more` : ''
     throw new GreenroomError(
@@ -161,9 +161,8 @@ export class RootRouter implements Router {
       // Those are for the subscribers that were found meanwhile.
       this.#toRoots.sendEnds()
     }
-    await this.#toRoots.flush()
     // Each missing route is logged.
-    await this.#subscribersWithoutRoute()
+    await this.#flushToRoots()
   }
 
   explainMissingPublishers(topic: string): string[] {
@@ -209,13 +208,22 @@ export class RootRouter implements Router {
     this.#refusals.receive(peer, right, message)
   }
 
-  /** The living roots that lack messages of one publisher, or of any, and cannot be connected to. */
-  async #subscribersWithoutRoute(publisher?: string): Promise<string[]> {
-    const lacking = (): string[] => [...new Set([...this.#toRoots.behind(publisher), ...this.#waiting.of(publisher)])]
-    const checked = lacking()
-    const areMissing = await Promise.all(checked.map(async (peerId) => await this.#routes.isMissing(peerId)))
+  /** Waits until each root has the messages, may be dead, or has no route. Returns those without a route. */
+  async #flushToRoots(publisher?: string): Promise<string[]> {
+    const missing = new Set<string>()
+    const check = async (peerId: string): Promise<void> => {
+      if (await this.#routes.isMissing(peerId)) missing.add(peerId)
+      else if (this.#toRoots.isStalled(peerId)) this.#routes.warnOfSilence(peerId)
+    }
+    await Promise.all([this.#toRoots.flush(publisher, check), ...this.#waiting.of(publisher).map(check)])
     // Meanwhile a root may have ended its subscription, or have said which topics it awaits.
-    return lacking().filter((peerId) => areMissing[checked.indexOf(peerId)] === true)
+    const lacking = new Set([...this.#toRoots.behind(publisher), ...this.#waiting.of(publisher)])
+    return [...missing.intersection(lacking)]
+  }
+
+  /** Whether a subscriber's root has left messages, or the news of a topic, unanswered. */
+  #isStalled(peerId: string): boolean {
+    return this.#toRoots.isStalled(peerId) || (this.#published.isSilent(peerId) && this.#waiting.of().includes(peerId))
   }
 
   #mayPublish(peer: string, topic: string): boolean {

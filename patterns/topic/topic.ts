@@ -21,7 +21,7 @@ export interface Topic<T> {
    */
   publish(message: T): Promise<void>
   /**
-   * Waits until the subscribers' roots have all that this actor has published, or have stopped answering. An actor
+   * Waits until the subscribers' roots have all that this actor has published, or seem dead or frozen. An actor
    * that ends does this by itself, for at most 10 seconds, or for one second after a cancel. A cancel point.
    *
    * In a drain, it has its drain time. If that is too short, the actor logs a warning, and the subscribers that it can
@@ -29,7 +29,8 @@ export interface Topic<T> {
    *
    * @throws GreenroomError `NOT_PUBLISHED` if messages did not reach this actor's root
    * @throws GreenroomError `NOT_DELIVERED` if a subscriber's root is alive, but has had no route to this actor's root
-   *   for 6 seconds (16 in profile `wan`). The other subscribers have the messages.
+   *   for 6 seconds (16 in profile `wan`). An open connection that only drops packets gets 25 seconds more. The other
+   *   subscribers have the messages.
    */
   flush(): Promise<void>
   /**

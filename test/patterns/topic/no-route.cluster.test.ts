@@ -79,6 +79,32 @@ test.skipIf(hasNoNetwork)(
   },
 )
 
+test.skipIf(hasNoNetwork).for([
+  { relay: undefined, topic: 'prices' },
+  { relay: 'off', topic: 'prices' },
+  { relay: 'off', topic: 'new' },
+] as const)(
+  'a flush of $topic over a link that drops packets delivers or fails, with relay $relay (needs root)',
+  { timeout },
+  async ({ relay, topic }, { skip }) => {
+    using machines = meshHosts(3, skip)
+    const { network, hosts } = machines
+    await using _hub = await startOn(machines, 0, 'hub', relay && { relay })
+    await using reader = await startOn(machines, 1, 'reader')
+    await using writer = await startOn(machines, 2, 'writer')
+    await Promise.all([writer.meet('reader'), reader.meet('writer')])
+    await reader.ask('listen', topic, 2)
+    await writer.ask('send', 'prices', 1)
+    expect(await writer.ask('flush')).toBeNull()
+    using _cut = block(network.router, hosts[1]!, [hosts[2]!], 'drop')
+    await writer.ask('send', topic, 1)
+    const failure = await writer.ask('flush')
+    writer.program.kill('SIGKILL')
+    if (relay === 'off') expect(failure).toMatch(routeFrom('writer', 'reader'))
+    else expect([failure, await reader.ask('tally')]).toMatchObject([null, { received: 2, missed: 0 }])
+  },
+)
+
 test.skipIf(hasNoNetwork)(
   'a short outage and a host that goes down fail no flush (needs root)',
   { timeout },

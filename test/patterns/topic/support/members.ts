@@ -10,7 +10,7 @@ export async function startMember(options: RunOptions, where: ProgramOptions = {
   const args = [JSON.stringify({ mesh: 'news', ...options })]
   const program = await startProgram(file, { ...where, args })
   const after = async (start: string): Promise<unknown> =>
-    JSON.parse((await program.waitForLine(start, 40_000)).slice(start.length))
+    JSON.parse((await program.waitForLine(start, 60_000)).slice(start.length))
   let asked = 0
   return {
     program,
