@@ -1,4 +1,10 @@
+import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { type Fence, publicTerm } from '../core/state/token.ts'
+
+/** No release before this time had term offsets, so an earlier one is from a wrong clock. */
+const EARLIEST_OFFSET = Date.UTC(2025, 0)
+const UNSET_CLOCK =
+  "this mesh began on a machine whose clock was years behind, so its fencing tokens may sort below an earlier mesh's: set that clock, and stop all roots before you start them again"
 
 /**
  * Lets an external resource detect a stale holder. Later holders have higher tokens, so the resource stores the highest
@@ -33,7 +39,8 @@ export function compareFencingTokens(a: FencingToken, b: FencingToken): number {
 
 /** The public view of a fence; `serial` is 0 for an arbiter's own token. */
 export function fencingToken(fence: Fence): FencingToken {
-  const { inc, peerId, serial } = fence
+  const { inc, peerId, serial, offset = 0 } = fence
+  if (offset > 0 && offset < EARLIEST_OFFSET) warnRarely(fencingToken, 'discovery', UNSET_CLOCK)
   const term = publicTerm(fence)
   return { term, serial, order: `${fixed(term)}.${fixed(inc)}.${peerId}.${fixed(serial)}` }
 }

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
   cancelScope,
   type Claim,
@@ -18,6 +18,7 @@ import {
   run,
   sleep,
 } from '../../../index.ts'
+import { redirectLogs } from '../../../node/actor/log.ts'
 import {
   MAX_CLAIM_NAME_BYTES,
   MAX_CLAIMS,
@@ -63,6 +64,15 @@ describe('a claim', () => {
     expect(second.order > first.order).toBe(true)
     expect(second.term).toBeGreaterThan(first.term)
     expect((await run(getArbiter)).term).toBeGreaterThan(second.term)
+  })
+
+  test('warns if its mesh began with a clock that was never set', async () => {
+    const log: string[] = []
+    onTestFinished(redirectLogs((line) => log.push(line)))
+    vi.useFakeTimers({ toFake: ['Date'], now: 1_000, shouldAdvanceTime: true })
+    onTestFinished(() => void vi.useRealTimers())
+    await run(() => claim('crown'), { logLevel: 'warn' })
+    expect(log.join()).toContain('clock')
   })
 
   test('is fenced out after its release', async () => {
