@@ -1,5 +1,6 @@
+import { peerIdFromString } from '@libp2p/peer-id'
 import { pause, waitAtMost } from '../../node/async/wait-at-most.ts'
-import { GreenroomError } from '../../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import type { Network } from '../../node/network/network.ts'
 import { currentScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
@@ -110,6 +111,7 @@ class Attempt {
   async #dialHint(hint: PeerHint): Promise<PeerHint> {
     const { peerId, addrs } = hint
     if (peerId === this.#network.peerId) return hint
+    checkPeerId(peerId)
     try {
       await this.#network.connect(peerId, addrs, LoopTimer.signal(this.#dialTimeout, this.#closing.signal))
     } catch (error) {
@@ -135,5 +137,14 @@ class Attempt {
     }
     this.hasSynced = true
     this.synced.resolve()
+  }
+}
+
+function checkPeerId(peerId: string): void {
+  try {
+    peerIdFromString(peerId)
+  } catch {
+    // libp2p's message is about multibase decoders.
+    throw new InvalidArgument('its peer id is malformed: copy the whole address, or leave out the /p2p/ part')
   }
 }

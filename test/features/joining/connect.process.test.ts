@@ -90,11 +90,12 @@ test('a stock libp2p peer in join or connect is named as that', async () => {
   expect(warnings()).toEqual([expect.stringContaining('not greenroom'), expect.stringContaining('not greenroom')])
 })
 
-test('a QUIC address in join or connect is refused', async () => {
+test('a QUIC address in join or connect is refused, and a truncated peer id is named', async () => {
   const quic = '/ip4/127.0.0.1/udp/4001/quic-v1/p2p/12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb'
   await expect(joinMesh({ ...OPTIONS, join: [quic] })).rejects.toThrow('no QUIC')
   await using mesh = await joinMesh(OPTIONS)
   await expect(mesh.connect(withoutPeer(quic))).rejects.toThrow('no QUIC')
+  await expect(mesh.connect('/ip4/127.0.0.1/tcp/1/p2p/12D3KooWFW5k')).rejects.toThrow('/p2p/ part')
 })
 
 test('connect needs a named mesh and an address', async () => {
