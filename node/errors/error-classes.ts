@@ -11,6 +11,8 @@ export const MAX_ERROR_CLASSES = 1_000
 export const MAX_CLASS_ID = 256
 /** Prefix of the ids of greenroom's classes, so that a user's class of the same name is not mistaken for one. */
 const OWN = 'greenroom/'
+/** A minifier needs this many characters only in a large bundle. */
+const MINIFIED_LENGTH = 3
 
 /** Built-in classes. The oldest supported Node lacks `SuppressedError`. */
 const BUILT_IN = new Map<string, ErrorClass>(
@@ -69,7 +71,7 @@ for (const [id, Class] of OWN_CLASSES) add(Class, id)
  * copies if they share an explicit id or, without one, have the same name, ancestors and source text.
  *
  * Give an id in code that is bundled or minified, as by Next.js. A minified name is refused, because it can stand for
- * another class in another chunk or build.
+ * another class in another chunk or build. Any other name of up to three characters gets a warning.
  *
  * @param Class an Error subclass; at most 1,000 can be registered, including copies
  * @param id a unique id of 1 to 256 characters, such as `shop/SoldOut`; default the class name
@@ -91,11 +93,7 @@ export function registerError(Class: ErrorClass, id?: string): void {
     throw new InvalidArgument(`${Class.name} cannot be registered as '${id}': it is known as '${registered}' already`)
   const wanted = id ?? Class.name
   if (wanted === '') throw new InvalidArgument('registerError takes a class with a name, this one has none: give an id')
-  if (id === undefined && isRenamed(Class))
-    throw new InvalidArgument(
-      `the error class ${wanted} seems to be renamed by a bundler, and may get another name in the next build: ` +
-        "give it an id, as in registerError(SoldOut, 'shop/SoldOut')",
-    )
+  if (id === undefined) checkName(Class)
   if (typeof wanted !== 'string' || wanted.length > MAX_CLASS_ID)
     throw new InvalidArgument(`the id of an error class must be a string of 1 to ${MAX_CLASS_ID} characters`)
   if (builtIn(wanted) !== undefined || wanted.startsWith(OWN))
@@ -124,6 +122,8 @@ export function classId(prototype: object): string | undefined {
   if (typeof Class !== 'function' || typeof Class.name !== 'string' || Class.name === '') return undefined
   // A built-in from another realm maps to this realm's. A user's class of the same name does not.
   if (builtIn(Class.name) !== undefined) return ids.get(prototype) ?? (isNative(Class) ? Class.name : undefined)
+  // A minifier may have given it the name of a registered class.
+  if (Class.name.length <= MINIFIED_LENGTH && copies.has(Class.name)) return undefined
   return Class.name.startsWith(OWN) || Class.name.length > MAX_CLASS_ID ? undefined : Class.name
 }
 
@@ -151,11 +151,16 @@ function isInstance(this: ErrorClass, value: unknown): boolean {
   return false
 }
 
-/** A minifier needs three characters only in a large bundle. A bundler adds `$1` to the second of two equal names. */
-function isRenamed(Class: ErrorClass): boolean {
-  const hasMinifiedText = /^[^{]*\S\{/.test(Function.prototype.toString.call(Class))
-  // People write short names too, but begin them with a capital.
-  return (hasMinifiedText && Class.name.length <= 3) || /^[^A-Z].?$|\$\d+$/.test(Class.name)
+/** Refuses a name from a minifier, or from a bundler, which adds `$1` to the second of two equal names. */
+function checkName(Class: ErrorClass): void {
+  const { name } = Class
+  const text = Function.prototype.toString.call(Class)
+  // tsx minifies only the spaces, and sets the written name in this way.
+  const isShort = name.length <= MINIFIED_LENGTH && !text.includes(`(this,"${name}")`)
+  const problem = `the error class ${name} may have its name from a bundler, and be taken for another class in another build: give it an id, as in registerError(SoldOut, 'shop/SoldOut')`
+  if ((isShort && /^[^{]*\S\{.*$/.test(text)) || /^[^A-Z].?$|\$\d+$/.test(name)) throw new InvalidArgument(problem)
+  // People write `DB` too, and nothing tells that from the name of a minifier that keeps spaces.
+  if (isShort) console.warn(`greenroom: ${problem}`)
 }
 
 /** A short name may be a minifier's, even in text that has kept its spaces. */

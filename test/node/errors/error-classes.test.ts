@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { runInNewContext } from 'node:vm'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
   classId,
   errorClass,
@@ -74,18 +74,34 @@ test.each([
   expect(new One!()).not.toBeInstanceOf(Other)
 })
 
-test('a short written name needs an id only for a second class', () => {
-  const [One, Other] = [1, 2].map(() => runInNewContext('(class DB extends Error {})', { Error }) as typeof Error)
-  registerError(One!)
-  expect(errorClass('DB')).toBe(One)
-  expect(() => registerError(Other!)).toThrow(/give registerError an id/)
-})
-
-test.each(['class Bad extends Error {}', 'class Kept extends Error{}'])('a written name needs no id: %s', (source) => {
-  const Class = runInNewContext(`(${source})`, { Error }) as typeof Error
+function registerSource(source: string) {
+  using warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
+  const Class = runInNewContext(`(${source})`, { Error, __name() {} }) as typeof Error
   registerError(Class)
   expect(errorClass(Class.name)).toBe(Class)
+  return warn.mock.calls.flat()
+}
+
+test.each(['A', 'Xe', 'Bad'])(
+  'the name %s may be written or minified: it warns, and no other class travels by it',
+  (name) => {
+    const source = `class ${name} extends Error {}`
+    expect(registerSource(source)).toEqual([expect.stringContaining('give it an id')])
+    expect(classId(runInNewContext(`(${source}).prototype`, { Error }) as object)).toBeUndefined()
+  },
+)
+
+test('two classes with a short name are no copies', () => {
+  registerSource('class DB extends Error {}')
+  expect(() => registerSource('class DB extends Error {}')).toThrow(/give registerError an id/)
 })
+
+test.each(['class Kept extends Error{}', 'class Err extends Error{static{__name(this,"Err")}}'])(
+  'a written name needs no id: %s',
+  (source) => {
+    expect(registerSource(source)).toEqual([])
+  },
+)
 
 test('a class has one id', () => {
   class Once extends Error {}
