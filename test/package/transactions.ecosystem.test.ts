@@ -3,9 +3,30 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { startPostgres, whyNoPgBouncer } from '../support/postgres.ts'
+import { generatePrismaClient } from './support/prisma.ts'
 
-const PACKAGES = ['drizzle-orm@0.45.4', 'knex@3.3.0', 'kysely@0.29.10', 'pg@8.23.1', 'postgres@4.4.0']
-const CLIENTS = ['pg', 'function', 'drizzle', 'drizzleOnPostgresJs', 'kysely', 'knex', 'postgresJs']
+const PACKAGES = [
+  '@prisma/adapter-pg@7.10.1',
+  '@prisma/client@7.10.1',
+  'drizzle-orm@0.45.4',
+  'knex@3.3.0',
+  'kysely@0.29.10',
+  'pg@8.23.1',
+  'postgres@4.4.0',
+  'prisma@7.10.1',
+  'sequelize@6.37.8',
+]
+const CLIENTS = [
+  'pg',
+  'function',
+  'drizzle',
+  'drizzleOnPostgresJs',
+  'kysely',
+  'knex',
+  'prisma',
+  'sequelize',
+  'postgresJs',
+]
 const SEEN = {
   hasResult: true,
   rowCount: 1,
@@ -22,12 +43,16 @@ test.skipIf(reason !== undefined)(
     const project = await newProject({ packages: PACKAGES })
     onTestFinished(async () => await rm(project, { recursive: true, force: true }))
     await cp(new URL('fixtures/transactions.mjs', import.meta.url), join(project, 'main.mjs'))
+    await generatePrismaClient(project)
     await using database = await startPostgres()
     const throughBouncer = await database.startPgBouncer()
 
     for (const url of [database.url, throughBouncer(await database.newDatabase())]) {
       const printed = await execute(process.execPath, ['main.mjs', url], project)
-      expect(JSON.parse(printed)).toEqual(Object.fromEntries(CLIENTS.map((name) => [name, SEEN])))
+      expect(JSON.parse(printed)).toEqual({
+        ...Object.fromEntries(CLIENTS.map((name) => [name, SEEN])),
+        fromSql: 'started',
+      })
     }
   },
   INSTALL_MS,
