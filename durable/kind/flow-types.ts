@@ -26,8 +26,8 @@ export interface Flow<Signals = AnySignals> {
    *
    * The copy has the result's data and the values of its getters, up to three getters deep. It lacks methods, promises,
    * streams, fields that are not enumerable, and a client's internals. Using one throws `InvalidArgument`, which names the
-   * step. A Decimal and its like keep their text within the workflow, so pass `String(amount)` on. If an object's `toJSON`
-   * gives an object or a list, as a model's does, only that goes on to a caller or `flow.show`.
+   * step. So does passing on a copy that lacks data, because that looked like a client or was too large. Of an object with a
+   * `toJSON`, only its JSON goes on to a caller or `flow.show`. A child gets its fields, so give it `String(amount)` for a Decimal.
    *
    * Steps that overlap run together, up to 100 at a time, and none settles until all have ended. A failure cancels no other
    * step, and is thrown only when the other branches have no further step. `Promise.race` thus waits for all, and gives the

@@ -20,7 +20,7 @@ import type { Finish } from './operation-types.ts'
 import { Replay } from './replay.ts'
 import { type Outcome, type Run, RUN_SCOPE } from './run.ts'
 import { Sequencer } from './sequencer.ts'
-import { toArguments, toSend } from './step-result.ts'
+import { toSend } from './step-result.ts'
 import { readStep } from './step.ts'
 
 const WHOLE_RUN: Surroundings = { blocks: [], scopes: [RUN_SCOPE] }
@@ -190,7 +190,7 @@ export class Execution {
 
   /** The restart itself follows when the function has returned, so its `finally` blocks run. */
   #restart(args: readonly unknown[]): Promise<void> {
-    this.#nextArguments = encodeValue(toArguments(args), 'the arguments of flow.restart')
+    this.#nextArguments = encodeValue(toSend(args, 'run'), 'the arguments of flow.restart')
     this.#sequencer.isRestarting = true
     return Promise.resolve()
   }

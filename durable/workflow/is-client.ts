@@ -1,6 +1,6 @@
 // Tells a library's client, which holds credentials, from its data. It goes by shape, because names differ in each library.
 import { EventEmitter } from 'node:events'
-import { Stream } from 'node:stream'
+import { Duplex, Stream } from 'node:stream'
 import { isError, isObject } from '../../node/errors/is-error.ts'
 import { isSecretName } from './value-text.ts'
 
@@ -27,14 +27,25 @@ export function isValueObject(value: object): boolean {
   return fields.length > 0 && fields.every(isSimple)
 }
 
-/** Whether an object holds a connection or a pool of them. */
-export function holdsConnection(value: object): boolean {
-  return ownObjects(value).some((part) => part instanceof EventEmitter && !(part instanceof Stream))
+/** Whether an object holds a connection or a pool, or has parts that refer back to it, as a client's managers do. */
+export function hasClientParts(value: object): boolean {
+  return ownObjects(value).some(
+    (part) =>
+      (part instanceof EventEmitter && !(part instanceof Stream)) ||
+      (!Array.isArray(part) && !ArrayBuffer.isView(part) && ownObjects(part).includes(value)),
+  )
 }
 
-/** Counts the fields that refer back to an object, as the managers and resources of a client do. */
-export function countBackReferences(value: object): number {
-  return ownObjects(value).filter((part) => !isList(part) && ownObjects(part).includes(value)).length
+/** Whether a value is an HTTP response that is also a stream or an emitter, as in got and superagent. */
+export function isResponseStream(value: unknown): boolean {
+  return value instanceof EventEmitter && 'body' in value && typeof Reflect.get(value, 'statusCode') === 'number'
+}
+
+/** Whether a member of such a response is about the stream or the request. A request's URL can be its secret. */
+export function isOfTransport(key: string, value: unknown): boolean {
+  if (key === 'body' || key === 'text') return false
+  const isUrl = (one: unknown): boolean => one instanceof URL || (typeof one === 'string' && /^https?:/i.test(one))
+  return key in Duplex.prototype || [value].flat().some(isUrl)
 }
 
 export function isInstance(value: object): boolean {
@@ -67,8 +78,4 @@ export function ownObjects(value: object): object[] {
   return Object.values(Object.getOwnPropertyDescriptors(value))
     .map((field): unknown => field.value)
     .filter(isObject)
-}
-
-function isList(value: object): boolean {
-  return Array.isArray(value) || ArrayBuffer.isView(value)
 }

@@ -291,7 +291,7 @@ export class Journal {
 
 /** Gives the value or error of a decoded entry its getters back. Returns the entry. */
 export function withExtras(entry: OperationEntry): OperationEntry {
-  if (entry.extras !== undefined) restoreExtras(entry.extras, baseNameOf(entry.id))
+  if (entry.extras !== undefined) restoreExtras(entry.extras, baseNameOf(entry.id), entry.value ?? entry.error)
   return entry
 }
 

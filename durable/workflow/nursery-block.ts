@@ -13,7 +13,7 @@ import { type ChildEntry, encodeValue, type Ending, type OperationEntry } from '
 import type { StartOperation } from './operation-types.ts'
 import type { Outcome } from './run.ts'
 import type { Sequencer } from './sequencer.ts'
-import { toArguments } from './step-result.ts'
+import { toSend } from './step-result.ts'
 
 /** The failures of one nursery that its `AggregateError` holds. Its message counts all. @limit Internal */
 const MAX_NURSERY_ERRORS = 100
@@ -172,7 +172,7 @@ export class NurseryBlock {
     const id = startId(nursery, stored)
     checkChildKey(kind.name, treePrefix(this.#place.workflow, this.#place.key) + id)
     // The code may change its arguments before they are committed.
-    const encoded = encodeValue(toArguments(args), `the arguments of the child '${name}'`)
+    const encoded = encodeValue(toSend(args, 'run'), `the arguments of the child '${name}'`)
     this.#children.set(name, undefined)
     const copies = decode(encoded) as unknown[]
     const undone = this.#host.undone.get(id)

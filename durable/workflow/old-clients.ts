@@ -3,7 +3,7 @@
 import { isObject } from '../../node/errors/is-error.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { ownObjects } from './is-client.ts'
-import { partsOf } from './step-result.ts'
+import { partsOf } from './result-copier.ts'
 import { isSecretName } from './value-text.ts'
 
 /** Where the settings are in each copy that had credentials. */

@@ -53,6 +53,6 @@ function asTexts(found: readonly Found[]): RunValue[] {
   return found.map(({ id, label, value, name }) => ({
     id,
     label,
-    ...valueText(toSend(value), { maxLength, name }),
+    ...valueText(toSend(value, 'operator'), { maxLength, name }),
   }))
 }

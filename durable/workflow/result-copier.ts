@@ -7,14 +7,16 @@ import { MAX_TREE_DEPTH, transferable } from '../../rpc/codec/transferable.ts'
 import { describeUnsupported } from '../../rpc/codec/unsupported-values.ts'
 import {
   CONVERSIONS,
-  countBackReferences,
+  hasClientParts,
   hasTag,
-  holdsConnection,
   isImplicit,
   isInstance,
+  isOfTransport,
+  isResponseStream,
   isService,
   isValueObject,
   membersOf,
+  ownObjects,
 } from './is-client.ts'
 
 /** Getters can make new objects for ever, so only this many in a row are followed. */
@@ -25,6 +27,9 @@ const MAX_PARTS = 200_000
 const INTERNAL = /^_|^(config|options|req|request|client|agent|connection)$/
 const CREDENTIAL = /^_?(api_?key|auth_?token|authorization|authenticator)$/i
 const OF_CLIENT = 'it belongs to a stream, a client or other internals'
+/** Stored formats. What is lacking for these reasons may be data, so its owner cannot leave the run without it. */
+export const LIKE_CLIENT = 'it has methods and no toJSON, and so may be a client with secrets'
+export const NO_ROOM = 'the result would be too large'
 /** The codec restores these fields of an error. */
 const ERROR_FIELDS = /^(name|message|stack|code|errors?|suppressed)$/
 /** These are rebuilt from their entries, so their methods work. */
@@ -32,7 +37,8 @@ const LISTS = ['Headers', 'URLSearchParams'] as const
 
 /**
  * A stored format. `value` is what a getter or a conversion gave, why something is lacking, or a list's entries. For methods
- * it is true, but release 0.6.0, which copied clients too, has left it out.
+ * it is true, but release 0.6.0, which copied clients too, has left it out. A lack without keys is that of `toJSON`, and one
+ * without owners is that of every object in the outcome.
  */
 export type Extra = [
   kind: 'getter' | 'conversion' | 'method' | 'lack' | (typeof LISTS)[number],
@@ -60,10 +66,8 @@ export class Copier {
   /** Returns the copy of a value, which `finish` fills. */
   copy(value: unknown): unknown {
     if (typeof value === 'function' || typeof value === 'symbol') return undefined
-    if (!isObject(value) || isLeaf(value)) return value
-    if (this.#copies.has(value)) return this.#copies.get(value)
     const why = this.#whyLeftOut('', value)
-    return why === undefined ? this.#add(value) : this.standIn(value, why)
+    return why === undefined ? this.#add(value) : this.standIn(value as object, why)
   }
 
   /** Like `copy`, for a value that need not be left out. */
@@ -100,6 +104,7 @@ export class Copier {
   }
 
   #fill(source: object, copy: object, extras: Extra[]): void {
+    if (isResponseStream(source)) return
     if (types.isMap(source))
       Map.prototype.forEach.call(source, (item, key) => (copy as typeof source).set(this.copy(key), this.copy(item)))
     if (types.isSet(source)) Set.prototype.forEach.call(source, (item) => (copy as typeof source).add(this.copy(item)))
@@ -121,11 +126,14 @@ export class Copier {
   /** The JSON shares each part that equals the model's own, so that it follows a change which the workflow makes. */
   #readJson(source: object): void {
     const { toJSON } = source as { toJSON?: unknown }
-    if (typeof toJSON !== 'function' || Symbol.iterator in source || this.#isSpent()) return
+    if (typeof toJSON !== 'function' || isCollection(source) || this.#isSpent()) return
     const given: unknown = toJSON.call(source)
     if (!isObject(given) || given === source || isLeaf(given)) return
-    if (isInstance(given) && (isService(given) || isInternal('toJSON', given))) return
-    const json = Object.assign(emptyLike(given), given) as Record<string, unknown>
+    if (isInstance(given) && ((isService(given) && !isValueObject(given)) || isInternal('toJSON', given))) return
+    const json = (types.isMap(given) || types.isSet(given) ? given : Object.assign(emptyLike(given), given)) as Record<
+      string,
+      unknown
+    >
     for (const [key, part] of Object.entries(json)) {
       const own = isObject(part) ? this.#read(source, key, true).value : undefined
       if (isObject(own) && (own === part || attempt(() => JSON.stringify(own) === JSON.stringify(part)) === true))
@@ -138,13 +146,19 @@ export class Copier {
   /** Notes what the codec would drop: getters, methods, hidden fields, and an error's fields that are no data. */
   #addMembers(source: object, copy: object, extras: Extra[]): void {
     const methods: string[] = []
+    const isResponse = isResponseStream(source)
     const list = LISTS.find((name) => hasTag(source, name))
     for (const [key, { value, enumerable, ...accessors }] of membersOf(source)) {
       const isField = enumerable === true && Object.hasOwn(source, key)
       const isGetter = 'get' in accessors
       if (source === copy) {
-        const isLost = isGetter ? !isField : (isField || key === 'cause') && losesInError(key, value)
-        if (isLost && !ERROR_FIELDS.test(key) && !CONVERSIONS.has(key)) extras.push(this.#getter(source, copy, key))
+        const isLost = isGetter ? !isField && !ERROR_FIELDS.test(key) : losesInError(key, value, isField)
+        if (!isLost || CONVERSIONS.has(key)) continue
+        for (const part of sentParts(value).filter(isInstance)) this.#prototypes.add(Object.getPrototypeOf(part))
+        extras.push(this.#getter(source, copy, key, !hasModel(value)))
+      } else if (isResponse && (typeof value !== 'function' || CONVERSIONS.has(key))) {
+        // As getters, they give way if the body is too large to store.
+        if (key[0] !== '_' && !CONVERSIONS.has(key)) extras.push(this.#getter(source, copy, key))
       } else if (CONVERSIONS.has(key) && !Object.hasOwn(copy, key)) extras.push(...this.#conversion(source, copy, key))
       else if (key[0] === '_' && !isGetter) continue
       else if (typeof value === 'function') methods.push(key)
@@ -156,18 +170,19 @@ export class Copier {
     else if (methods.length > 0) extras.push(['method', [copy], methods, true])
   }
 
-  #getter(source: object, copy: object, key: string): Extra {
-    const { value, failure } = this.#read(source, key, true)
-    const isKeptOutside = failure === undefined && this.#isKeptOutside(source, key, value)
-    const why = failure ?? (isKeptOutside ? OF_CLIENT : this.#whyLeftOut(key, value, source, true))
+  #getter(source: object, copy: object, key: string, isExtra = true): Extra {
+    const { value, failure } = this.#read(source, key, isExtra)
+    const why =
+      failure ?? (this.#isKeptOutside(source, key, value) ? OF_CLIENT : this.#whyLeftOut(key, value, source, isExtra))
     if (why === undefined) return ['getter', [copy], [key], this.#add(value)]
     // Handlers test for such fields, as in `if (error.request)`.
     if (isError(source) && isObject(value)) return ['getter', [copy], [key], this.standIn(value, why)]
     return ['lack', [copy], [key], why]
   }
 
-  /** Whether a model's getter gives an object that is not in its JSON or its fields, and is not computed either. */
+  /** Whether a member is no data of a response, or an object that a model neither has in its JSON or fields nor computes. */
   #isKeptOutside(source: object, key: string, value: unknown): boolean {
+    if (isResponseStream(source)) return isOfTransport(key, value) || !isPlainData(value)
     if (!this.#isBesideJson(source, key, value) || !isObject(value) || isLeaf(value) || this.#copies.has(value))
       return false
     return !types.isPromise(value) && this.#read(source, key, true).value === value
@@ -183,20 +198,25 @@ export class Copier {
     if (key === 'toJSON' && this.#jsons.has(source))
       return [['conversion', [copy], [key], this.#add(this.#jsons.get(source))]]
     if (this.#isSpent()) return []
-    const value = attempt(() => (source as Record<string, () => unknown>)[key]!())
-    if (value === undefined || this.#whyLeftOut(key, value, source, true) !== undefined) return []
-    if (isObject(value) && (key !== 'toJSON' || Object.keys(copy).length > 0)) return []
-    return [['conversion', [copy], [key], this.#add(value)]]
+    const given = attempt(() => [(source as Record<string, () => unknown>)[key]!()])
+    const value = given?.[0]
+    if (given === undefined || typeof value === 'symbol') return []
+    if (!isObject(value) || (key === 'toJSON' && isLeaf(value))) return [['conversion', [copy], [key], value]]
+    const why = this.#whyLeftOut(key, value, source, true)
+    if (key !== 'toJSON' || value === source) return []
+    if (why !== undefined) return [['lack', [copy], [], LIKE_CLIENT]]
+    return isCollection(source) && Object.keys(copy).length > 0 ? [] : [['conversion', [copy], [key], this.#add(value)]]
   }
 
   #read(source: object, key: string, runsCode: boolean): { value?: unknown; failure?: string } {
-    if (runsCode && this.#isSpent()) return { failure: 'the result has too many getters' }
+    if (runsCode && (this.#isSpent() || this.#extras.length > GETTER_LEVELS + 1))
+      return { failure: 'the result has too many getters' }
     return attempt(() => ({ value: Reflect.get(source, key) as unknown })) ?? { failure: 'its getter has thrown' }
   }
 
   #isSpent(): boolean {
     this.#reads += 1
-    return this.#reads > MAX_PARTS || this.#extras.length > GETTER_LEVELS + 1
+    return this.#reads > MAX_PARTS
   }
 
   /** Internals stay only in a field that a call could send whole, as earlier releases have stored those. */
@@ -211,23 +231,26 @@ export class Copier {
       attempt(() => void Promise.prototype.then.call(value, undefined, () => {}))
       return 'it is a promise'
     }
-    if (attempt(() => this.#isClient(value, key, holder)) !== false) return OF_CLIENT
-    if (attempt(() => isInternal(name, value)) === false) return undefined
+    if (!INTERNAL.test(name) && attempt(() => isResponseStream(value)) === true) return undefined
+    const isOfClient = attempt(() => isInternal(name, value)) !== false
+    const why = attempt(() => this.#whyClient(value, key, holder)) ?? OF_CLIENT
+    if (why !== false) return isOfClient ? OF_CLIENT : why
+    if (!isOfClient) return undefined
     return !isExtra && this.#keepsInternals && isWhole(value) ? undefined : OF_CLIENT
   }
 
   /** A result can have methods too, so what counts is how the result leads to an object that has some. */
-  #isClient(value: object, key: string, holder: object | undefined): boolean {
+  #whyClient(value: object, key: string, holder: object | undefined): string | false {
     // Its headers and its URL are those of the caller.
-    if (hasTag(value, 'Request')) return true
+    if (hasTag(value, 'Request')) return OF_CLIENT
     if (!isService(value)) return false
-    if (holder !== undefined && this.#isBesideJson(holder, key, value) && Object.hasOwn(holder, key)) return true
+    if (holder !== undefined && this.#isBesideJson(holder, key, value) && Object.hasOwn(holder, key)) return OF_CLIENT
     if (isValueObject(value)) return false
-    if (isError(holder)) return isInstance(value) && !(Object.hasOwn(holder, key) && isWhole(value))
+    if (isError(holder)) return isInstance(value) && !(Object.hasOwn(holder, key) && isWhole(value)) && OF_CLIENT
     const isBehindGetter = this.#extras.length > 1
-    if (isBehindGetter) return !this.#prototypes.has(Object.getPrototypeOf(value))
+    if (isBehindGetter) return !this.#prototypes.has(Object.getPrototypeOf(value)) && LIKE_CLIENT
     if (!isInstance(value) || isWhole(value)) return false
-    return (holder !== undefined && isInstance(holder)) || holdsConnection(value) || countBackReferences(value) > 0
+    return hasClientParts(value) ? OF_CLIENT : holder !== undefined && isInstance(holder) && LIKE_CLIENT
   }
 }
 
@@ -243,10 +266,23 @@ function isInternal(key: string, value: object): boolean {
   return key !== '' && Object.getPrototypeOf(value) !== Object.prototype && keys.some((name) => CREDENTIAL.test(name))
 }
 
-/** Whether the codec would drop this field of an error, or getters inside it. */
-function losesInError(key: string, value: unknown): boolean {
-  if (!isWhole(value)) return true
+/** Whether the codec would drop this member of an error, or getters or a `toJSON` inside it. */
+function losesInError(key: string, value: unknown, isField: boolean): boolean {
+  if (ERROR_FIELDS.test(key)) return hasModel(value)
+  if (!isField && key !== 'cause') return isResponseStream(value)
+  if (!isWhole(value) || hasModel(value)) return true
   return !isError(value) && !isPlainData(value) && !isInternal(key, value as object)
+}
+
+/** Whether the codec would send fields that a `toJSON` may hide. */
+function hasModel(value: unknown): boolean {
+  return sentParts(value).some((part) => !isError(part) && 'toJSON' in part && Object.keys(part).length > 0)
+}
+
+/** The parts of an error's field that the codec sends. */
+function sentParts(field: unknown): object[] {
+  const isSent = (one: unknown): boolean => isWhole(one, 0)
+  return attempt(() => [...partsOf([field].flat().filter(isSent), isSent)]) ?? []
 }
 
 /** Whether the codec takes a value, and drops no field of an error or its causes. */
@@ -278,14 +314,40 @@ export function isPlainData(value: unknown, levels: number = MAX_TREE_DEPTH, bud
   }
   if (prototype === Date.prototype) return true
   if (prototype === Array.prototype) return (value as unknown[]).every((item) => isPlainData(item, levels - 1, budget))
-  const isCollection = prototype === Map.prototype || prototype === Set.prototype
-  return isCollection ? isPlainData([...(value as Set<unknown>)], levels, budget) : isLeaf(value)
+  const hasEntries = prototype === Map.prototype || prototype === Set.prototype
+  return hasEntries ? isPlainData([...(value as Set<unknown>)], levels, budget) : isLeaf(value)
 }
 
-export function isLeaf(value: object): boolean {
+/** Yields each container and error in a value once, before its content is read. */
+export function* partsOf(value: unknown, followsInError: (field: object) => boolean = () => true): Generator<object> {
+  const parts = new Set([value])
+  for (const part of parts) {
+    if (!isContainer(part)) continue
+    yield part
+    const items: Iterable<unknown> =
+      part instanceof Map || part instanceof Set
+        ? part.values()
+        : isError(part)
+          ? ownObjects(part).filter(followsInError)
+          : Object.values(part)
+    for (const item of items) if (isObject(item)) parts.add(item)
+  }
+}
+
+/** The codec sends or refuses anything else as it is. */
+export function isContainer(value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false
+  return describeUnsupported(value) === undefined && !isLeaf(value)
+}
+
+function isLeaf(value: object): boolean {
   if (types.isDate(value) || types.isRegExp(value)) return true
   if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value)) return describeUnsupported(value) === undefined
   return types.isBoxedPrimitive(value) ? !types.isSymbolObject(value) : !types.isProxy(value) && value instanceof URL
+}
+
+function isCollection(value: object): boolean {
+  return Array.isArray(value) || types.isMap(value) || types.isSet(value)
 }
 
 export function emptyLike(value: object): object {

@@ -2,10 +2,19 @@
 // Its `extras` hold what getters gave, and the names of what is left out. They point into the data by shared references.
 import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { isError, isObject } from '../../node/errors/is-error.ts'
+import { mapErrors } from '../../rpc/codec/error-codec.ts'
 import { setOwn } from '../../rpc/codec/set-own.ts'
-import { describeUnsupported } from '../../rpc/codec/unsupported-values.ts'
-import { CONVERSIONS, ownObjects } from './is-client.ts'
-import { Copier, emptyLike, type Extra, isLeaf, isPlainData } from './result-copier.ts'
+import { isValueObject } from './is-client.ts'
+import {
+  Copier,
+  emptyLike,
+  type Extra,
+  isContainer,
+  isPlainData,
+  LIKE_CLIENT,
+  NO_ROOM,
+  partsOf,
+} from './result-copier.ts'
 import type { Outcome } from './run.ts'
 
 type Stored = Outcome & { extras?: Extra[] }
@@ -13,7 +22,9 @@ type Stored = Outcome & { extras?: Extra[] }
 /** For each restored object, the names of its getters that have values. */
 const getterNames = new WeakMap<object, readonly string[]>()
 /** For each restored model, its `toJSON`. */
-const jsonForms = new WeakMap<object, () => object>()
+const jsonForms = new WeakMap<object, () => unknown>()
+/** For each restored object, the members that may be data, but cannot leave the run. */
+const losses = new WeakMap<object, { key: string; error: () => Error; isOld: boolean }[]>()
 let hasRestored = false
 
 /** Encodes the fullest form of an outcome that fits. @throws LimitExceeded if its data alone is too large */
@@ -37,20 +48,26 @@ export function encodeOutcome(outcome: Outcome, encode: (stored: Stored) => Uint
 }
 
 /** Puts the extras back on the decoded objects. No new one is enumerable, so a log, a spread or a call never meets one. */
-export function restoreExtras(extras: readonly Extra[], step: string): void {
+export function restoreExtras(extras: readonly Extra[], step: string, outcome: unknown): void {
   hasRestored ||= extras.length > 0
   const oldClients = findOldClients(extras)
   for (const [kind, owners, keys, value] of extras) {
-    if (kind === 'getter' && !oldClients.has(value))
-      for (const owner of owners) getterNames.set(owner, [...(getterNames.get(owner) ?? []), ...keys])
+    const isOld = kind === 'getter' && oldClients.has(value)
+    const errorOf = (key: string | symbol): Error => {
+      const why = isOld ? LIKE_CLIENT : kind === 'lack' ? String(value) : 'it is a function'
+      return new InvalidArgument(
+        `the step '${step}' has not ${isOld ? 'passed on' : 'stored'} '${String(key)}', because ${why}: use it inside the step, and return the data that you need`,
+      )
+    }
+    if (isOld || (kind === 'lack' && (value === LIKE_CLIENT || value === NO_ROOM))) {
+      const lost = (keys.length > 0 ? keys : ['toJSON']).map((key) => ({ key, error: () => errorOf(key), isOld }))
+      addTo(losses, owners.length > 0 ? owners : [...partsOf(outcome)].filter((part) => !isError(part)), lost)
+    } else if (kind === 'getter') addTo(getterNames, owners, keys)
     const list =
       kind === 'Headers' || kind === 'URLSearchParams' ? new globalThis[kind](value as [string, string][]) : undefined
     for (const key of list === undefined ? keys : [...keys, Symbol.iterator]) {
       const refuse = (): never => {
-        const why = kind === 'method' ? 'it is a function' : String(value)
-        throw new InvalidArgument(
-          `the step '${step}' has not stored '${String(key)}', because ${why}: use it inside the step, and return the data that you need`,
-        )
+        throw errorOf(key)
       }
       let member = kind === 'getter' ? value : refuse
       if (kind === 'conversion')
@@ -70,59 +87,56 @@ export function restoreExtras(extras: readonly Extra[], step: string): void {
       }
     }
   }
-  for (const [, [model], , json] of extras.filter(isJson)) jsonForms.set(model!, jsonForm(model!, json as object))
+  for (const [, [model], , json] of extras.filter(isJson)) jsonForms.set(model!, jsonForm(model!, json))
+}
+
+function addTo<T>(lists: WeakMap<object, readonly T[]>, owners: object[], items: T[]): void {
+  for (const owner of owners) lists.set(owner, lists.get(owner)?.concat(items) ?? items)
 }
 
 /**
- * Returns a value as it leaves its run, for a caller or an operator. A restored model is replaced by its JSON. Any other
- * restored object has its getters as fields.
+ * Returns a value as it leaves its run. A restored object has its getters as fields. A restored model is replaced by its
+ * JSON, except for a child or the next round, whose code expects its own fields and types.
+ *
+ * @throws InvalidArgument if it lacks data. An operator's view, an error and a replay of 0.6.0 must not fail, so they get
+ * that error in place of the data.
  */
-export function toSend<T>(value: T): T {
-  return withGetters(value, (part) => jsonForms.get(part)?.() ?? part)
-}
-
-/** Like {@link toSend}, for a child or the next round. Their code expects a model's own fields and types. */
-export function toArguments<T>(value: T): T {
-  return withGetters(value, (part) => part)
-}
-
-function withGetters<T>(value: T, formOf: (part: object) => object): T {
-  if (!hasRestored || !partsOf(value).some((part) => getterNames.has(part) || jsonForms.has(part))) return value
-  const copies = new Map<object, [source: object, copy: object]>()
-  function copyOf(part: unknown): unknown {
+export function toSend<T>(value: T, to: 'caller' | 'run' | 'operator' = 'caller'): T {
+  if (!hasRestored || !partsOf(value).some((part) => getterNames.has(part) || jsonForms.has(part) || losses.has(part)))
+    return value
+  const copies = new Map<object, [source: object, copy: object, mayThrow: boolean]>()
+  function copyOf(part: unknown, mayThrow: boolean): unknown {
     if (!isContainer(part)) return part
-    if (!copies.has(part)) {
-      const source = formOf(part)
-      if (!isContainer(source)) return source
-      copies.set(part, [source, emptyLike(source)])
-    }
-    return copies.get(part)![1]
+    if (copies.has(part)) return copies.get(part)![1]
+    const lostJson = to === 'run' ? undefined : losses.get(part)?.find(({ key }) => key === 'toJSON')
+    if (lostJson !== undefined) return throwIf(mayThrow, lostJson.error())
+    const source = to !== 'run' && jsonForms.has(part) ? jsonForms.get(part)!() : part
+    if (!isContainer(source)) return source
+    const copy = isError(source) ? (mapErrors(source, (error) => error) as Error) : emptyLike(source)
+    copies.set(part, [source, copy, mayThrow && !isError(source)])
+    return copy
   }
-  const root = copyOf(value) as T
-  for (const [source, copy] of copies.values()) {
-    if (copy instanceof Map) for (const [key, item] of source as typeof copy) copy.set(copyOf(key), copyOf(item))
-    if (copy instanceof Set) for (const item of source as typeof copy) copy.add(copyOf(item))
-    for (const key of namesOf(source)) setOwn(copy, key, copyOf(Reflect.get(source, key)))
+  const root = copyOf(value, to !== 'operator') as T
+  for (const [source, copy, mayThrow] of copies.values()) {
+    const inner = (part: unknown): unknown => copyOf(part, mayThrow)
+    if (copy instanceof Map) for (const [key, item] of source as typeof copy) copy.set(inner(key), inner(item))
+    if (copy instanceof Set) for (const item of source as typeof copy) copy.add(inner(item))
+    // An error has the fields that a call would send.
+    if (isError(copy))
+      for (const key of Object.getOwnPropertyNames(copy)) Reflect.set(copy, key, inner(Reflect.get(source, key)))
+    else for (const key of namesOf(source)) setOwn(copy, key, inner(Reflect.get(source, key)))
+    for (const { key, error, isOld } of losses.get(source) ?? []) {
+      // The workflow may have set or deleted the member.
+      const isLost = isError(copy) ? Object.hasOwn(copy, key) : Object.hasOwn(source, key) && !Object.hasOwn(copy, key)
+      if (isLost) setOwn(copy, key, throwIf(mayThrow && !isOld, error()))
+    }
   }
   return root
 }
 
-/** Yields each container in a value or an error once, before its content is read. */
-export function* partsOf(value: unknown): Generator<object> {
-  const parts = new Set([value])
-  for (const part of parts) {
-    if (isError(part)) for (const field of ownObjects(part)) parts.add(field)
-    if (!isContainer(part)) continue
-    yield part
-    const items: Iterable<unknown> = part instanceof Map || part instanceof Set ? part.values() : Object.values(part)
-    for (const item of items) if (isObject(item)) parts.add(item)
-  }
-}
-
-/** The codec sends or refuses anything else as it is. */
-function isContainer(value: unknown): value is object {
-  if (typeof value !== 'object' || value === null) return false
-  return describeUnsupported(value) === undefined && !isError(value) && !isLeaf(value)
+function throwIf(mayThrow: boolean, error: Error): Error {
+  if (mayThrow) throw error
+  return error
 }
 
 function namesOf(part: object): string[] {
@@ -130,8 +144,8 @@ function namesOf(part: object): string[] {
 }
 
 /** Returns a model's `toJSON`. It follows the workflow's changes, except to a member that the stored JSON hides or converts. */
-function jsonForm(model: object, json: object): () => object {
-  if (Object.getPrototypeOf(json) !== Object.prototype) return () => json
+function jsonForm(model: object, json: unknown): () => unknown {
+  if (!isObject(json) || Object.getPrototypeOf(json) !== Object.prototype) return () => json
   const stored = new Set(namesOf(model))
   const isShared = (key: string): boolean => key in json && Object.is(Reflect.get(json, key), Reflect.get(model, key))
   const shared = new Set(stored.values().filter(isShared))
@@ -146,16 +160,11 @@ function jsonForm(model: object, json: object): () => object {
 
 /** Release 0.6.0 followed getters into clients. A replay may still read those, but they do not leave the run. */
 function findOldClients(extras: readonly Extra[]): Set<unknown> {
-  const ownersOf = (isWanted: (extra: Extra) => boolean): Set<unknown> =>
-    new Set(extras.filter(isWanted).flatMap(([, owners]) => owners))
-  const withMethods = ownersOf(([kind, , , value]) => kind === 'method' && value === undefined)
-  const withConversions = ownersOf(([kind]) => kind === 'conversion')
-  return new Set(
-    withMethods
-      .difference(withConversions)
-      .values()
-      .filter((owner) => !Array.isArray(owner)),
+  const owners = new Set(
+    extras.flatMap(([kind, all, , value]) => (kind === 'method' && value === undefined ? all : [])),
   )
+  for (const [kind, [owner]] of extras) if (kind === 'conversion') owners.delete(owner!)
+  return new Set(owners.values().filter((owner) => !Array.isArray(owner) && !isValueObject(owner)))
 }
 
 /** Yields ever smaller forms of a value. */
@@ -165,20 +174,22 @@ function* formsOf(value: unknown, lastFailure: () => unknown): Generator<[data: 
     const data = copier.copy(value)
     const extras = copier.finish()
     yield [data, extras.flat()]
+    const needed = extras[0]!.filter((extra) => extra[0] !== 'conversion' || isJson(extra))
     for (const keepsJson of [true, false]) {
       const shrink = (extra: Extra): Extra => (keepsJson && isJson(extra) ? extra : tooLarge(extra))
       yield [data, extras[0]!.map((extra) => (isObject(extra[3]) ? shrink(extra) : extra))]
-      yield [data, extras[0]!.map(shrink)]
+      yield [data, needed.map(shrink)]
     }
-    yield [data, []]
+    // Without references, the data has its smallest encoding.
+    yield [data, extras.flat().some(isJson) ? [['lack', [], [], NO_ROOM]] : []]
   }
   if (lastFailure() instanceof LimitExceeded) return
   const copier = new Copier(false)
   yield [copier.standIn(value as object, 'the result cannot be encoded'), copier.finish().flat()]
 }
 
-function isJson([kind, , , value]: Extra): boolean {
-  return kind === 'conversion' && isObject(value)
+function isJson([kind, , [key]]: Extra): boolean {
+  return kind === 'conversion' && key === 'toJSON'
 }
 
 function isLacking(kind: Extra[0]): boolean {
@@ -187,8 +198,7 @@ function isLacking(kind: Extra[0]): boolean {
 
 function tooLarge(extra: Extra): Extra {
   const [kind, owners, keys] = extra
-  if (isLacking(kind)) return extra
-  return ['lack', owners, keys.filter((key) => !CONVERSIONS.has(key)), 'the result is too large']
+  return isLacking(kind) ? extra : ['lack', owners, kind === 'conversion' ? [] : keys, NO_ROOM]
 }
 
 /** Names what is lacking once for all objects of a class. */

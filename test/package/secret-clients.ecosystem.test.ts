@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { startPostgres, whyNoPostgres } from '../support/postgres.ts'
 import { releasedBuild } from '../support/released.ts'
+import { generatePrismaClient } from './support/prisma.ts'
 
 const PACKAGES = [
   '@aws-sdk/client-s3@3.1200.0',
@@ -30,15 +31,14 @@ const PACKAGES = [
   'superagent@10.4.2',
   'typeorm@1.1.4',
 ]
-const FIXTURES = ['fixtures/secret-clients.mjs', 'fixtures/secret-clients.prisma', 'fixtures/secret-runs.mjs']
-/** Prisma's generator needs no engine, and with these it neither downloads one nor looks for updates. */
-const OFFLINE = { PRISMA_SCHEMA_ENGINE_BINARY: process.execPath, CHECKPOINT_DISABLE: '1' }
+const FIXTURES = ['fixtures/secret-clients.mjs', 'fixtures/secret-runs.mjs']
 const SECRET = 'hunter2secret'
 const SEEN = {
   ...allOf('a', 'sequelize sequelizeList mongoose typeorm mikro objection knex prisma drizzle pg postgres'),
-  ...allOf('a', 'axios stripe octokit openai'),
+  ...allOf('a', 'axios got gotZipped superagent stripe octokit openai'),
   ...allOf('23505', 'sequelizeError typeormError mikroError objectionError drizzleError pgError postgresError'),
-  ...allOf(402, 'axiosError kyError superagentError stripeError awsError octokitError openaiError'),
+  ...allOf(402, 'axiosError gotError kyError superagentError stripeError awsError octokitError openaiError'),
+  sequelizeInvalid: 'name',
   mongooseId: true,
   prismaError: 'P2002',
 }
@@ -54,8 +54,7 @@ test.skipIf(reason !== undefined)(
     const project = await newProject({ packages: PACKAGES })
     onTestFinished(async () => await rm(project, { recursive: true, force: true }))
     for (const path of FIXTURES) await cp(new URL(path, import.meta.url), join(project, path.replace('fixtures/', '')))
-    const generate = ['node_modules/prisma/build/index.js', 'generate', '--schema', 'secret-clients.prisma']
-    await execute(process.execPath, generate, project, { env: OFFLINE })
+    await generatePrismaClient(project)
     await using database = await startPostgres({ password: SECRET })
     async function main(action: 'run' | 'read', library: string, file: string): Promise<object> {
       const args = [action, library, `sqlite:${file}`, await database.newDatabase()]
@@ -66,8 +65,10 @@ test.skipIf(reason !== undefined)(
 
     expect(await main('run', 'greenroom', 'new.db')).toMatchObject({
       seen: SEEN,
+      bodies: allOf(['a', 'a', 'a'], 'got superagent'),
       leaks: [],
-      unfinished: [],
+      // Parts of these clients could be data.
+      unfinished: ['typeorm', 'mikro', 'aws'].map((name) => `${name}Client INVALID_ARGUMENT`),
       isStored: false,
     })
     const released = join(await releasedBuild('0.6.0'), 'index.ts')

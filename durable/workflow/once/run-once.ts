@@ -131,7 +131,7 @@ function storedResult({ name }: OnceAttempt, page: Uint8Array | undefined): Uint
 
 function valueOf({ name }: OnceAttempt, result: Uint8Array): unknown {
   const { value, extras = [] } = decode(result) as { value: unknown; extras?: Extra[] }
-  restoreExtras(extras, name)
+  restoreExtras(extras, name, value)
   return value
 }
 

@@ -7,8 +7,9 @@ import { expect, test } from 'vitest'
 import { encodeValue, type OperationEntry } from '../../../durable/workflow/journal.ts'
 import { decodeWithoutClients } from '../../../durable/workflow/old-clients.ts'
 import type { Outcome } from '../../../durable/workflow/run.ts'
-import { encodeOutcome, restoreExtras, toArguments, toSend } from '../../../durable/workflow/step-result.ts'
-import { LimitExceeded } from '../../../index.ts'
+import { encodeOutcome, restoreExtras, toSend } from '../../../durable/workflow/step-result.ts'
+import { InvalidArgument, LimitExceeded, registerError } from '../../../index.ts'
+import { sourceOf } from '../../../node/errors/error-source.ts'
 import { copyValue, decode } from '../../../rpc/codec/codec.ts'
 import { declare, range, serve, until } from './support.ts'
 
@@ -18,7 +19,7 @@ const BIG = 'x'.repeat(1_100_000)
 const encoded = (outcome: Outcome) => Buffer.from(encodeOutcome(outcome, (form) => encodeValue(form, 'it')))
 function stored<T>(value: T): T {
   const entry = decode(encoded({ value })) as OperationEntry
-  restoreExtras(entry.extras ?? [], 'ask')
+  restoreExtras(entry.extras ?? [], 'ask', entry.value)
   return entry.value as T
 }
 function fail(): never {
@@ -250,12 +251,117 @@ test('a simple object with methods is data behind a getter too, unless a field l
   const behindGetter = (home: object): unknown => toSend(stored(Object.create({ home }) as object))
   expect(behindGetter(new Address())).toEqual({ home: { city: 'Bonn' } })
   for (const secret of [{ password: 'hunter2' }, { line: 'postgres://shop:hunter2@db/shop' }])
-    expect(behindGetter(Object.assign(new Address(), secret))).toEqual({})
+    expect(() => behindGetter(Object.assign(new Address(), secret))).toThrow(LACK)
+})
+
+class User {
+  name = 'ada'
+  hash = 'hunter2'
+  toJSON() {
+    return { name: this.name }
+  }
+}
+const sent = <T>(value: T) => decode(encodeValue(toSend(value), 'it')) as T
+const errorWith = (fields: object) => Object.assign(new Error('no'), fields)
+
+test.each(['[hidden]', 5, null, undefined, new Date(0), new Set([1])])(
+  'an object whose JSON is %s leaves as that',
+  (json) => {
+    const token = Object.assign(Object.create({ toJSON: () => json }) as object, { text: 'hunter2' })
+    expect([sent(stored({ token })), stored(token).text]).toEqual([{ token: json }, 'hunter2'])
+  },
+)
+
+test.each<[string, (user: object) => Error]>([
+  ['a field', (user) => errorWith({ user })],
+  ['a field with an internal name', (user) => errorWith({ request: { user } })],
+  ['its cause', (user) => new Error('no', { cause: user })],
+  ["its cause's field", (user) => new Error('no', { cause: errorWith({ user }) })],
+  ['a deep cause', (user) => range(6).reduce((cause) => new Error('no', { cause }), errorWith({ user }))],
+  ['an item with methods', (user) => errorWith({ errors: [Object.assign(new Cart(), { user })] })],
+  ['its errors', (user) => new AggregateError([errorWith({ user, fail }), { user }])],
+  ['its errors by name', (user) => errorWith({ errors: { name: errorWith({ user }) } })],
+])('an error leaves with only the JSON of a model in %s', (_, make) => {
+  const shown = (error: Error) => inspect(sent(error), { depth: null })
+  for (const error of [stored(make(new User())), make(stored(new User()))]) {
+    expect(shown(error)).toBe(shown(make({ name: 'ada' })))
+    expect(inspect(error, { depth: null })).toContain('hunter2')
+  }
+})
+
+test('an error with a model keeps its class, its code and its source', () => {
+  class Banned extends Error {
+    code = 'BANNED'
+    user = new User()
+  }
+  registerError(Banned)
+  const error = sent(stored(new Banned('no')))
+  expect([error instanceof Banned, error.code, error.user, sourceOf(error)]).toEqual([
+    true,
+    'BANNED',
+    { name: 'ada' },
+    'app',
+  ])
+})
+
+test('a model whose JSON has found no room does not leave with its fields', () => {
+  const user = Object.assign(new User(), { name: BIG.slice(0, 600_000) })
+  user.toJSON = () => ({ name: user.name.toUpperCase() })
+  Object.defineProperty(user, 'toJSON', { enumerable: false })
+  expect((decode(encoded({ value: user })) as OperationEntry).extras![0]!.slice(2)).toEqual([
+    [],
+    'the result would be too large',
+  ])
+  expect(() => toSend(stored(user))).toThrow(LACK)
+  expect(toSend(stored(user), 'run').hash).toBe('hunter2')
+  expect(sent(stored(errorWith({ user })))).toHaveProperty('user', expect.any(InvalidArgument))
+})
+
+class Cart {
+  lines = [{ cents: 5 }]
+  add() {}
+}
+
+test.each<[string, () => object]>([
+  ['behind a getter', () => Object.create({ cart: new Cart() })],
+  ['in a list behind a getter', () => Object.create({ cart: [new Cart()] })],
+  ["in an object's field", () => Object.assign(new Cart(), { cart: Object.assign(new Cart(), { fail }) })],
+])('a result cannot leave without data that looks like a client: %s', (_, make) => {
+  expect(encoded({ value: make() }).includes('it has methods and no toJSON, and so may be a client with secrets')).toBe(
+    true,
+  )
+  const order = stored(make())
+  for (const to of ['caller', 'run'] as const) expect(() => toSend([order], to)).toThrow(LACK)
+  expect(inspect(toSend(order, 'operator'), { depth: null })).toMatch(LACK)
+  expect(toSend(Object.assign(order, { cart: 1 })).cart).toBe(1)
+})
+
+test('a model whose JSON looks like a client does not leave with its fields', () => {
+  expect(() => toSend(stored({ hash: 'hunter2', toJSON: () => new Cart() }))).toThrow(LACK)
+})
+
+test('a response that is a stream keeps its data, without its request', () => {
+  const data = { statusCode: 201, headers: { etag: 'a' }, body: 'https://shop.invalid/1' }
+  const request = { url: 'https://shop.invalid/hunter2', via: shop, toJSON: () => shop.where }
+  const response = Object.assign(new Readable(), data, request)
+  const error = Object.defineProperty(new Error('no'), 'response', { value: response })
+  expect(encoded({ value: [response, error] }).includes('hunter2')).toBe(false)
+  expect([sent(stored(response)), sent(Reflect.get(stored(error), 'response'))]).toEqual([data, data])
+  expect(() => stored(response).url).toThrow(LACK)
+  const large = stored(Object.assign(response, { body: BIG }))
+  expect(() => toSend(large)).toThrow(LACK)
+})
+
+test('a run fails with the cure if its result lacks data', async () => {
+  const job = declare('load-order', (flow) => flow.step('ask', () => Object.create({ cart: new Cart() }) as object))
+  const { act } = await serve([job])
+  await act(() => job.get('1').start())
+  await expect(act(() => job.get('1').result())).rejects.toThrow(/step 'ask'.*'cart'.*inside the step/)
 })
 
 test("a child and the next round get a model's own fields, and not its JSON", () => {
   const booking = Object.assign(Object.create({ toJSON: () => ({ at: 'text' }) }) as object, { at: new Date(0) })
-  expect([toArguments(stored(booking)), toSend(stored(booking))]).toEqual([{ at: new Date(0) }, { at: 'text' }])
+  expect([toSend(stored(booking), 'run'), toSend(stored(booking))]).toEqual([{ at: new Date(0) }, { at: 'text' }])
 })
 
 test('a model whose getters are too large to store still leaves as its JSON', () => {
@@ -264,16 +370,21 @@ test('a model whose getters are too large to store still leaves as its JSON', ()
 })
 
 test('a client that 0.6.0 has stored behind a getter does not leave the run, and a replay can read it', () => {
-  const [row, home] = [{ values: { id: 1 } }, { where: { line: 'hunter2' } }]
+  const [price, row, home] = [{ cents: 5 }, { values: { id: 1 } }, { where: { line: 'hunter2' } }]
   restoreExtras(
     [
       ['getter', [row], ['id'], 1],
       ['getter', [row], ['home'], home],
-      ['method', [home], ['ask']],
+      ['getter', [row], ['price'], price],
+      ['method', [home, price], ['ask']],
     ],
     'ask',
+    row,
   )
-  expect([toSend(row), Reflect.get(row, 'home')]).toEqual([{ values: { id: 1 }, id: 1 }, home])
+  expect([toSend(row), Reflect.get(row, 'home')]).toEqual([
+    { values: { id: 1 }, id: 1, price, home: expect.any(InvalidArgument) },
+    home,
+  ])
 })
 
 test("a client that 0.6.0 has stored in a run's value is emptied, and the run's own settings stay", () => {
@@ -294,7 +405,9 @@ test('only data over the limit is refused, and not getters or internals', () => 
   expect(() => stored(new Box(BIG)).content).toThrow(LACK)
   expect(stored(new Box({ BIG })).label).toBe('a box')
   expect(stored(Object.assign(new Answer(), { _cache: [BIG] })).text).toBe('an invoice')
-  expect(stored([BIG.slice(0, 990_000), range(3_000).map((i) => new Box(i))])[1]).toHaveLength(3_000)
+  const [, boxes] = stored([BIG.slice(0, 990_000), range(3_000).map((i) => new Box(i))] as const)
+  expect(boxes).toHaveLength(3_000)
+  expect(() => toSend(boxes[0])).toThrow(LACK)
 })
 
 test('the first run and a replay see the same result and error, and can pass them on', async () => {
