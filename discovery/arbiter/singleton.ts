@@ -1,6 +1,8 @@
+import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { checkBody } from '../../node/scopes/timeouts.ts'
+import { memberDiscovery } from '../shell/discovery.ts'
 import { claim, type Claim } from './claim.ts'
 import type { FencingToken } from './fencing-token.ts'
 
@@ -44,6 +46,7 @@ export async function singleton<T>(name: string, work: (run: SingletonRun) => T 
   for (;;) {
     const held = await claim(name)
     try {
+      warnIfPartitioned(name)
       return await held.run(() => runWork(held, work))
     } catch (error) {
       // Any other error than the loss of the name is the work's own.
@@ -52,6 +55,13 @@ export async function singleton<T>(name: string, work: (run: SingletonRun) => T 
       await held.release()
     }
   }
+}
+
+function warnIfPartitioned(name: string): void {
+  const discovery = memberDiscovery()
+  if (!discovery.state.provisional) return
+  const risk = `the singleton '${name}' begins here while most roots are missing, and may run there too`
+  warnRarely(discovery, 'discovery', `${risk}: to prevent that, declare electors with arbiter: { quorum }`)
 }
 
 async function runWork<T>(held: Claim, work: (run: SingletonRun) => T | Promise<T>): Promise<T> {

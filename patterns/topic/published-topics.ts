@@ -1,16 +1,11 @@
 import { areaLog, warnOfSlowness } from '../../node/actor/log.ts'
 import { Condition } from '../../node/async/condition.ts'
-import { pause } from '../../node/async/wait-at-most.ts'
-import { DeadlineExceeded, describeError } from '../../node/errors/errors.ts'
+import { describeError } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { KeptBatches } from './kept-batches.ts'
 import { SubscriberSearch } from './subscriber-search.ts'
 import { hashesOf } from './topic-hashes.ts'
-
-/** A subscriber gives up on a silent connection just after its publisher. Gossip gets this long to bring its `awaits`. @limit Internal */
-const AWAITS_GOSSIP_MS = 2_000
 
 /**
  * The topics that a tree has published. Its root lists them in its record, so that subscribers call only their
@@ -56,11 +51,6 @@ export class PublishedTopics {
     for (const topic of this.kept.topics()) await this.#progress.until(() => this.kept.of(topic) === undefined)
   }
 
-  /** Whether a root has not answered the last search, nor sent its interests since. */
-  isSilent(peerId: string): boolean {
-    return this.#silent.has(peerId)
-  }
-
   forget(peerId: string): void {
     this.#silent.delete(peerId)
   }
@@ -78,17 +68,8 @@ export class PublishedTopics {
     const publishes = hashesOf(topics)
     this.#runtime.discovery.advertise({ publishes })
     const search = new SubscriberSearch(this.#runtime, this.#askInterests)
-    const failures = await search.run()
-    this.#warnOfSilence(failures)
-    // A cancel only ends the pause.
-    if (failures.entries().some((failure) => this.#mayLosePackets(...failure)))
-      await pause(AWAITS_GOSSIP_MS, { timer: startMeshTimer, scopes: [this.#scope] }).catch(() => {})
+    this.#warnOfSilence(await search.run())
     this.#announced = publishes === true ? 'all' : topics
-  }
-
-  #mayLosePackets(peerId: string, error: unknown): boolean {
-    const { registry, liveness } = this.#runtime.discovery.state
-    return error instanceof DeadlineExceeded && registry.get(peerId) !== undefined && !liveness.suspicions.has(peerId)
   }
 
   #warnOfSilence(failures: ReadonlyMap<string, unknown>): void {
