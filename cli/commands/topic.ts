@@ -49,10 +49,23 @@ export async function publish(
       await outbox.sent()
       currentSignal().throwIfAborted()
       await outbox.flush()
-      await flushAtRoot(ask(root, PUBLISH, [], true))
+      await flush(root)
     }
   }
   return await within(options.timeout, async () => await withMesh(options, send))
+}
+
+/** The root logs which others are silent, but the user of the command does not see that log. */
+async function flush(root: Portal): Promise<void> {
+  const { unconfirmed = 0, unasked = 0 } = (await flushAtRoot(ask(root, PUBLISH, [], true))) ?? {}
+  const cause = `is frozen, dead or cut off from ${root.name}, whose log names it. 'greenroom doctor' checks the routes`
+  if (unconfirmed > 0)
+    throw new CommandError(
+      'NOT_DELIVERED',
+      EXIT.failed,
+      `a subscriber has not confirmed the messages: its root ${cause}`,
+    )
+  if (unasked > 0) currentIo().stderr.write(`${visible(`a root that may have subscribers ${cause}`)}\n`)
 }
 
 async function publishLines(outbox: Outbox, topic: string, json: boolean): Promise<void> {

@@ -26,6 +26,10 @@ export class Announcer {
     peer.onClose(() => this.#progress.notify())
   }
 
+  get hasOpenCall(): boolean {
+    return this.#isSending
+  }
+
   /** Queues a change. Whether the topic is still wanted is read when the call is made. */
   change(topic: string, id: number): void {
     this.#changes.set(topic, id)

@@ -3,7 +3,7 @@ import type { SignedRecord } from '../../discovery/records/record.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import { defineBuiltin, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
-import type { Delivery, Interest, Publication, PublisherAnswer, Receipt } from './messages.ts'
+import type { Delivery, FlushReport, Interest, Publication, PublisherAnswer, Receipt } from './messages.ts'
 
 /** Roots that pass on one `topicPublisher` call. The publisher calls a more distant root itself. @limit Protocol */
 export const MAX_TOPIC_ROUTE = 8
@@ -12,7 +12,8 @@ const MAX_PEER_ID_CHARS = 128
 /**
  * A root publishes each `[topic, batch]` for a descendant or the command; see [Topics](#topics). Returns when there is
  * room for more; with `flush`, when other roots have confirmed that caller's messages. A flush fails with
- * `NOT_DELIVERED` if a subscriber's root has no route.
+ * `NOT_DELIVERED` if a subscriber's root has no route. Since 0.7.0 it otherwise returns the numbers of silent roots, as
+ * `{ unconfirmed, unasked }`: those that subscribe, and those that could not be asked whether they do.
  *
  * @needs `publish` of each topic, or membership for none
  */
@@ -26,6 +27,7 @@ export const PUBLISH = defineBuiltin({
     ['publications', unchecked<readonly Publication[]>()],
     ['flush?', isTrue],
   ],
+  result: returns<FlushReport | void>(),
   // A stopping root takes the last messages of its children.
   whileStopping: 'own tree',
 })

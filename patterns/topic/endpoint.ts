@@ -8,7 +8,7 @@ import { ChildRouter } from './child-router.ts'
 import { receiveDeliveries, TOPIC_PROTOCOL } from './delivery-stream.ts'
 import { unlessNotDelivered } from './flush-at-root.ts'
 import { LocalTopics } from './local-topics.ts'
-import { readPublications } from './messages.ts'
+import { type FlushReport, readPublications } from './messages.ts'
 import { Outbox } from './outbox.ts'
 import { RootRouter } from './root-router.ts'
 import type { Router } from './router.ts'
@@ -111,9 +111,9 @@ export class Endpoint {
   }
 
   /** Serves the built-in `publish`, for descendants and the command. */
-  async publishForPeer(peer: string, publications: unknown, flush: boolean): Promise<void> {
+  async publishForPeer(peer: string, publications: unknown, flush: boolean): Promise<FlushReport | void> {
     await untilCancelled(currentScope(), this.router.publish(readPublications(publications), peer))
-    if (flush) await untilCancelled(currentScope(), this.router.flush(peer))
+    if (flush) return await untilCancelled(currentScope(), this.router.flush(peer))
   }
 
   /** Serves the built-in `subscribe`. Yields 0 once subscribed, then each encoded `[message]` or number of lost messages. */

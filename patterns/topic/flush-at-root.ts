@@ -1,9 +1,9 @@
 import { GreenroomError, RemoteActorError } from '../../node/errors/errors.ts'
 
 /** Waits for a flush that a root does for its caller. `NOT_DELIVERED` is thrown as it would be in the root. */
-export async function flushAtRoot(call: Promise<unknown>): Promise<void> {
+export async function flushAtRoot<T>(call: Promise<T>): Promise<T> {
   try {
-    await call
+    return await call
   } catch (error) {
     const cause = error instanceof RemoteActorError ? error.cause : undefined
     throw isNotDelivered(cause) ? new GreenroomError('NOT_DELIVERED', cause.message) : error

@@ -173,11 +173,11 @@ export class TopicLink {
   }
 
   /**
-   * Waits until the peer has confirmed the messages so far, of one publisher or of all, or has stalled.
+   * Waits until the peer has confirmed the messages so far, of one publisher or of all. Returns false if it stalls or is closed first.
    *
    * @param onStall is awaited at each stall. The flush goes on if the peer has answered by then.
    */
-  async flush(publisher?: string, onStall?: (peerId: string) => Promise<void>): Promise<void> {
+  async flush(publisher?: string, onStall?: (peerId: string) => Promise<void>): Promise<boolean> {
     const ends: [Feed, number][] = []
     for (const feed of this.#pending) {
       const end = publisher === undefined ? feed.sequence.end : endOf(feed, publisher)
@@ -185,13 +185,14 @@ export class TopicLink {
     }
     if (ends.length > 0) this.#send()
     for (const [feed, end] of ends) {
-      const isDone = (): boolean => feed.confirmed >= end || !this.#pending.has(feed)
+      const isDone = (): boolean => feed.confirmed >= end || (!this.#pending.has(feed) && !this.peer.isClosed)
       while (!isDone()) {
         if (this.#isStalled && !this.peer.isClosed) await onStall?.(this.peer.id)
-        if (this.#isStalled) return
+        if (this.#isStalled && !isDone()) return false
         await this.#progress.until(() => this.#isStalled || isDone())
       }
     }
+    return true
   }
 
   /** Whether the peer has stalled before it confirmed all messages of one publisher, or of any. */

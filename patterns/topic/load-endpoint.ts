@@ -99,7 +99,7 @@ function start<E extends OwnEndpoint>(
 
 export const topicBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
   serve(PUBLISH, async (runtime, peer, publications, flush) => {
-    await (await loadEndpoint(runtime).ready).publishForPeer(peer, publications, flush)
+    return await (await loadEndpoint(runtime).ready).publishForPeer(peer, publications, flush)
   }),
   serve(SUBSCRIBE, async function* (runtime, peer, name) {
     for await (const item of (await loadEndpoint(runtime).ready).subscribeForPeer(name)) {

@@ -42,6 +42,14 @@ export type Gossiped = readonly [sender: string, epoch: number, position: number
 
 export type PublisherAnswer = readonly [subscribes: boolean, neighbours: readonly string[]]
 
+/** The roots for which a flush has stopped waiting, because they may be dead. It has no names, because pages get it too. */
+export interface FlushReport {
+  /** Those that subscribe. */
+  readonly unconfirmed: number
+  /** Those that could not be asked whether they subscribe to a new topic. */
+  readonly unasked: number
+}
+
 function reader<T>(what: string, shape: v.Shape<unknown>): (value: unknown) => T {
   return (value) => {
     if (v.fits(shape, value)) return value as T

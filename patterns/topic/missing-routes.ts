@@ -1,6 +1,5 @@
 import { explainNoRoute } from '../../discovery/lookup/warn-unreachable.ts'
-import { areaLog, SLOW_CODE, warnOfSlowness } from '../../node/actor/log.ts'
-import { warnRarely } from '../../node/actor/warn-rarely.ts'
+import { areaLog, warnOfSlowness } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -62,18 +61,6 @@ export class MissingRoutes {
   /** Names both roots and the cure. */
   explain(peerId: string): string {
     return explainNoRoute(this.#runtime.discovery, peerId)
-  }
-
-  /** Reports a root for which a flush has stopped waiting, because it may be dead. */
-  warnOfSilence(peerId: string): void {
-    const record = this.#runtime.discovery.state.registry.get(peerId)
-    if (record?.status !== 'up') return
-    const ends = `from ${this.#runtime.self.name} are not confirmed by ${record.name}`
-    warnRarely(
-      this,
-      'actor',
-      `topic messages ${ends}, which is frozen, dead or cut off: check its process and its network ${SLOW_CODE}`,
-    )
   }
 
   async #check(peerId: string): Promise<boolean> {

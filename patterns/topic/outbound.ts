@@ -134,8 +134,11 @@ export class Outbound {
     )
   }
 
-  async flush(publisher?: string, onStall?: (peerId: string) => Promise<void>): Promise<void> {
-    await Promise.all(this.#links.values().map((link) => link.flush(publisher, onStall)))
+  /** Returns the peers that have stalled or gone before they confirmed. */
+  async flush(publisher?: string, onStall?: (peerId: string) => Promise<void>): Promise<Peer[]> {
+    const links = [...this.#links.values()]
+    const confirmed = await Promise.all(links.map((link) => link.flush(publisher, onStall)))
+    return links.filter((_, at) => !confirmed[at]).map(({ peer }) => peer)
   }
 
   isStalled(peerId: string): boolean {

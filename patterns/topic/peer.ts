@@ -19,6 +19,8 @@ export class Peer {
   readonly #scope: CancelScope
   readonly #onAsk: ((id: string) => void) | undefined
   readonly #backoff = new ExponentialBackoff(FIRST_RETRY_MS, MAX_TOPIC_RETRY_MS)
+  /** The registry forgets the name of a dead actor. */
+  #name: string | undefined
 
   constructor(runtime: ActorRuntime, parent: CancelScope, id: string, onAsk?: (id: string) => void) {
     this.id = id
@@ -29,11 +31,17 @@ export class Peer {
   }
 
   get name(): string {
-    return this.#runtime.discovery.state.registry.stored(this.id)?.record.name ?? this.id
+    this.#name ??= this.#runtime.discovery.state.registry.stored(this.id)?.record.name
+    return this.#name ?? this.id
   }
 
   get isMember(): boolean {
     return this.#runtime.discovery.state.registry.get(this.id) !== undefined
+  }
+
+  /** Whether it has stopped as planned. One that is closed while it is still listed has said that it is stopping. */
+  get hasLeft(): boolean {
+    return this.isMember ? this.isClosed : this.#runtime.discovery.state.registry.tombstone(this.id)?.state === 'left'
   }
 
   get isClosed(): boolean {

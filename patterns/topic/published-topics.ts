@@ -1,3 +1,4 @@
+import type { ActorRecord } from '../../discovery/records/record.ts'
 import { areaLog, warnOfSlowness } from '../../node/actor/log.ts'
 import { Condition } from '../../node/async/condition.ts'
 import { describeError } from '../../node/errors/errors.ts'
@@ -33,7 +34,7 @@ export class PublishedTopics {
   }
 
   get topics(): ReadonlySet<string> | 'all' {
-    return this.#announced
+    return this.#announced === 'all' ? 'all' : this.#announced.union(new Set(this.kept.topics()))
   }
 
   /** Call it before each batch is sent. */
@@ -46,9 +47,11 @@ export class PublishedTopics {
     queueMicrotask(() => void this.#scope.run(async () => await this.#announceAll()))
   }
 
-  /** Waits until the subscribers of the topics so far are known, except those in silent roots. */
-  async announced(): Promise<void> {
-    for (const topic of this.kept.topics()) await this.#progress.until(() => this.kept.of(topic) === undefined)
+  /** Waits until the subscribers of the topics so far are known, except those in silent roots. Returns the number of those roots. */
+  async announced(): Promise<number> {
+    const topics = this.kept.topics()
+    for (const topic of topics) await this.#progress.until(() => this.kept.of(topic) === undefined)
+    return topics.length === 0 ? 0 : this.#silent.size
   }
 
   forget(peerId: string): void {
@@ -68,18 +71,23 @@ export class PublishedTopics {
     const publishes = hashesOf(topics)
     this.#runtime.discovery.advertise({ publishes })
     const search = new SubscriberSearch(this.#runtime, this.#askInterests)
-    this.#warnOfSilence(await search.run())
+    const roots = [...this.#runtime.discovery.state.registry.roots()]
+    this.#warnOfSilence(await search.run(), roots)
     this.#announced = publishes === true ? 'all' : topics
   }
 
-  #warnOfSilence(failures: ReadonlyMap<string, unknown>): void {
+  #warnOfSilence(failures: ReadonlyMap<string, unknown>, earlierRoots: readonly ActorRecord[]): void {
     const { registry } = this.#runtime.discovery.state
+    const warned = this.#silent
+    this.#silent = new Set()
     for (const [peerId, error] of failures) {
-      const root = registry.get(peerId)
-      if (root === undefined || this.#silent.has(peerId) || this.#scope.cancelled) continue
+      // A root that was declared dead meanwhile may only be cut off.
+      const root = registry.get(peerId) ?? earlierRoots.find((one) => one.peerId === peerId)
+      if (root === undefined || registry.tombstone(peerId)?.state === 'left') continue
+      this.#silent.add(peerId)
+      if (warned.has(peerId) || this.#scope.cancelled) continue
       warnOfSlowness('actor', `${root.name} does not answer: topic messages to its tree may be lost until it does`)
       areaLog('actor').debug(`${root.name} was not told of a new topic: ${describeError(error)}`)
     }
-    this.#silent = new Set(failures.keys())
   }
 }

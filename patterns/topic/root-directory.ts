@@ -22,6 +22,8 @@ import { hashesOf, listsTopic, mayPublish } from './topic-hashes.ts'
 export const TOPIC_ANNOUNCE_MS = 5_000
 /** Milliseconds in which a subscriber may reach a new publisher, before that one dials the subscriber. */
 const SUBSCRIBER_HEAD_START_MS = 2_000
+/** After this part of `TOPIC_ANNOUNCE_MS`, the subscriber advertises `awaits`. Gossip has the rest to bring it to the publisher. */
+const AWAITS_AFTER_MS = 3_000
 /** Milliseconds for which changes of the advert `awaits` are collected. */
 const AWAITS_BATCH_MS = 50
 
@@ -35,6 +37,8 @@ interface Root {
   hasSubscribed: boolean
   /** Whether a wait for it has failed since its last answer. */
   isSilent: boolean
+  /** Whether its topics are listed in `awaits`, which begins before that. */
+  isAwaited?: boolean
 }
 
 /**
@@ -87,7 +91,12 @@ export class RootDirectory {
   greetWaiting({ peerId, adverts }: ActorRecord, topics: ReadonlySet<string> | 'all'): void {
     const awaits = adverts?.awaits
     if (awaits === undefined) return
-    if (topics === 'all' || topics.values().some((topic) => listsTopic(awaits, topic))) this.#open(peerId)
+    if (topics === 'all' || topics.values().some((topic) => listsTopic(awaits, topic)))
+      this.#open(peerId).announcer.send()
+  }
+
+  hasOpenCall(peerId: string): boolean {
+    return this.#roots.get(peerId)?.announcer.hasOpenCall === true
   }
 
   /** This root's interests in the topics that another publishes. */
@@ -175,7 +184,7 @@ export class RootDirectory {
     this.#forgotten.delete(peerId)
     peer.onClose(() => {
       this.#roots.delete(peerId)
-      if (root.isSilent) this.#updateAwaits()
+      if (root.isAwaited === true) this.#updateAwaits()
       if (root.hasSubscribed) this.#forgotten.add(peerId)
     })
     announcer.send()
@@ -191,7 +200,10 @@ export class RootDirectory {
       await root.announcer.confirmed()
       waiting.delete(root)
     })
-    await waitAtMost(TOPIC_ANNOUNCE_MS, Promise.allSettled(confirmations))
+    const settled = Promise.allSettled(confirmations)
+    await waitAtMost(AWAITS_AFTER_MS, settled)
+    for (const root of waiting) this.#advertiseWait(root)
+    await waitAtMost(TOPIC_ANNOUNCE_MS - AWAITS_AFTER_MS, settled)
     for (const root of waiting) {
       const { peer } = root.announcer
       if (!root.isSilent && !peer.isClosed)
@@ -200,8 +212,13 @@ export class RootDirectory {
           `${peer.name} does not answer: topic messages to and from its tree may be lost until it does`,
         )
       root.isSilent = true
-      this.#updateAwaits()
+      this.#advertiseWait(root)
     }
+  }
+
+  #advertiseWait(root: Root): void {
+    root.isAwaited = true
+    this.#updateAwaits()
   }
 
   /** Lists the wanted topics of silent publishers in this root's record, which reaches them without a route. */
@@ -210,7 +227,7 @@ export class RootDirectory {
     this.#isAwaitsDue = true
     setTimeout(() => {
       this.#isAwaitsDue = false
-      const silent = this.#roots.entries().filter(([, { isSilent }]) => isSilent)
+      const silent = this.#roots.entries().filter(([, { isAwaited }]) => isAwaited)
       const topics = new Set(silent.flatMap(([peerId]) => this.interestsFor(peerId)).map(([topic]) => topic))
       const awaits = topics.size === 0 ? undefined : hashesOf(topics)
       if (this.#discovery.life.cancelled || isDeepStrictEqual(awaits, this.#awaits)) return
@@ -239,7 +256,8 @@ export class RootDirectory {
       if (!peer.isMember || isStopping(error)) peer.close()
       throw error
     })
-    if (root.isSilent) this.#updateAwaits()
+    if (root.isAwaited === true) this.#updateAwaits()
+    root.isAwaited = false
     root.isSilent = false
     if (reply !== null && !peer.isClosed) this.receive(peer.id, readInterests(reply))
     // Its own greeting may have overtaken this reply.

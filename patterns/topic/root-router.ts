@@ -1,5 +1,6 @@
 import { type ActorRecord, isRoot } from '../../discovery/records/record.ts'
-import { areaLog } from '../../node/actor/log.ts'
+import { areaLog, SLOW_CODE } from '../../node/actor/log.ts'
+import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -7,7 +8,14 @@ import type { Right } from '../../rpc/access/rights.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { Batch } from './batch.ts'
 import { type Deliver, Inbound } from './inbound.ts'
-import { type Interest, type Publication, readDeliveries, readInterests, type Receipt } from './messages.ts'
+import {
+  type FlushReport,
+  type Interest,
+  type Publication,
+  readDeliveries,
+  readInterests,
+  type Receipt,
+} from './messages.ts'
 import { MissingRoutes } from './missing-routes.ts'
 import { MAX_TOPICS_PER_PEER, Outbound } from './outbound.ts'
 import { Peer } from './peer.ts'
@@ -89,7 +97,6 @@ export class RootRouter implements Router {
     )
     this.#directory = new RootDirectory(discovery, this.inbound, connect, (peerId, interests) => {
       this.#waiting.heardFrom(peerId)
-      this.#published.forget(peerId)
       if (grants.isRequired) this.#rootInterests.update(peerId, interests)
       else this.#toRoots.update(peerId, interests)
       if (interests.length > 0) network.introduce(peerId)
@@ -140,12 +147,14 @@ export class RootRouter implements Router {
     return Math.min(this.#toRoots.windowOf(topic), this.#toChildren.windowOf(topic))
   }
 
-  async flush(publisher?: string): Promise<void> {
-    const [[first, ...others]] = await Promise.all([
-      this.#published.announced().then(async () => await this.#flushToRoots(publisher)),
+  async flush(publisher?: string): Promise<FlushReport> {
+    const announced = this.#published.announced()
+    const [{ missing, unconfirmed }] = await Promise.all([
+      announced.then(async () => await this.#flushToRoots(publisher)),
       waitAtMost(TOPIC_CHILD_STALL_MS, this.#toChildren.flush(publisher)),
     ])
-    if (first === undefined) return
+    const [first, ...others] = missing
+    if (first === undefined) return { unconfirmed, unasked: await announced }
     const more = others.length > 0 ? `, nor ${others.length} more` : ''
     throw new GreenroomError(
       'NOT_DELIVERED',
@@ -208,22 +217,33 @@ export class RootRouter implements Router {
     this.#refusals.receive(peer, right, message)
   }
 
-  /** Waits until each root has the messages, may be dead, or has no route. Returns those without a route. */
-  async #flushToRoots(publisher?: string): Promise<string[]> {
+  /** Waits until each root has the messages, may be dead, or has no route. */
+  async #flushToRoots(publisher?: string): Promise<{ missing: string[]; unconfirmed: number }> {
     const missing = new Set<string>()
     const check = async (peerId: string): Promise<void> => {
       if (await this.#routes.isMissing(peerId)) missing.add(peerId)
-      else if (this.#toRoots.isStalled(peerId)) this.#routes.warnOfSilence(peerId)
     }
-    await Promise.all([this.#toRoots.flush(publisher, check), ...this.#waiting.of(publisher).map(check)])
+    const [unconfirmed] = await Promise.all([
+      this.#toRoots.flush(publisher, check),
+      ...this.#waiting.of(publisher).map(check),
+    ])
+    const silent = unconfirmed.filter((peer) => !missing.has(peer.id) && !peer.hasLeft)
+    for (const { name } of silent) this.#warnOfSilence(name)
     // Meanwhile a root may have ended its subscription, or have said which topics it awaits.
     const lacking = new Set([...this.#toRoots.behind(publisher), ...this.#waiting.of(publisher)])
-    return [...missing.intersection(lacking)]
+    return { missing: [...missing.intersection(lacking)], unconfirmed: silent.length }
   }
 
-  /** Whether a subscriber's root has left messages, or the news of a topic, unanswered. */
+  #warnOfSilence(name: string): void {
+    const what = `${name} has not confirmed topic messages from ${this.#runtime.self.name}`
+    warnRarely(this, 'actor', `${what}: check whether it is frozen, dead or cut off ${SLOW_CODE}`)
+  }
+
+  /** Whether a subscriber's root has left messages, or the question for its interests, unanswered. */
   #isStalled(peerId: string): boolean {
-    return this.#toRoots.isStalled(peerId) || (this.#published.isSilent(peerId) && this.#waiting.of().includes(peerId))
+    return (
+      this.#toRoots.isStalled(peerId) || (this.#directory.hasOpenCall(peerId) && this.#waiting.of().includes(peerId))
+    )
   }
 
   #mayPublish(peer: string, topic: string): boolean {

@@ -1,5 +1,5 @@
 import type { Inbound } from './inbound.ts'
-import type { Interest, Publication, Receipt } from './messages.ts'
+import type { FlushReport, Interest, Publication, Receipt } from './messages.ts'
 
 /** Connects an actor's topics to the mesh. A child's router talks only to its root. */
 export interface Router {
@@ -14,7 +14,7 @@ export interface Router {
   /** The weight that a topic's slowest link takes at once. Only a root knows it. */
   windowOf?(topic: string): number
   /** Waits until the peers have what one actor has published, or all that is queued. @throws `NOT_DELIVERED` */
-  flush(publisher?: string): Promise<void>
+  flush(publisher?: string): Promise<FlushReport | void>
   /** Serves the built-in `topicInterest`. */
   onInterest(peer: string, role: unknown, interests: unknown): Promise<readonly Interest[] | null>
   /** Sends a root the interests in the topics that it publishes. Returns whether there are any. Only a root does. */

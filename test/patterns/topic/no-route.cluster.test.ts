@@ -72,7 +72,7 @@ test.skipIf(hasNoNetwork)(
     const subscriber = await command(1, 'subscribe', 'prices')
     await subscriber.waitForLine(routeFrom('reader', 'writer'), 20_000)
     expect(await publish('prices')).toEqual({ code: 1, stderr: expect.stringMatching(routeFrom('writer', 'reader')) })
-    expect(await publish('weather')).toEqual({ code: 0, stderr: '' })
+    expect(await publish('weather')).toMatchObject({ code: 0 })
     subscriber.kill('SIGINT')
     await subscriber.waitForExit()
     await expect.poll(async () => await writer.ask('flush'), { timeout: deadline(10_000) }).toBeNull()
@@ -102,6 +102,32 @@ test.skipIf(hasNoNetwork).for([
     writer.program.kill('SIGKILL')
     if (relay === 'off') expect(failure).toMatch(routeFrom('writer', 'reader'))
     else expect([failure, await reader.ask('tally')]).toMatchObject([null, { received: 2, missed: 0 }])
+  },
+)
+
+test.skipIf(hasNoNetwork).for([
+  { topic: 'prices', code: 1 },
+  { topic: 'new', code: 0 },
+])(
+  'the command and its root report a root that nobody reaches, on the topic $topic (needs root)',
+  { timeout },
+  async ({ topic, code }, { skip }) => {
+    using machines = meshHosts(2, skip)
+    const { network, hosts } = machines
+    // In this profile, the command has time to start before the reader is declared dead.
+    await using reader = await startOn(machines, 0, 'reader', { profile: 'wan' })
+    await using writer = await startOn(machines, 1, 'writer', { profile: 'wan' })
+    await reader.meet('writer')
+    await reader.ask('listen', 'prices', 2)
+    const command = await machines.start(hosts[1]!, 'cli/index.ts', { args: ['publish', topic, '--mesh', 'hosts'] })
+    await writer.ask('send', 'prices', 1)
+    await writer.ask('flush')
+    using _cut = block(network.router, hosts[0]!, [hosts[1]!], 'drop')
+    command.type('x')
+    command.endInput()
+    expect(await command.waitForExit(30_000)).toMatchObject({ code })
+    expect(command.stderr.join()).toContain('cut off from writer')
+    await writer.program.waitForLine(/WARN.* reader /)
   },
 )
 
