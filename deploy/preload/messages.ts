@@ -4,6 +4,9 @@ import type { AddressInfo } from 'node:net'
 /** The variable that holds the {@link PreloadSettings}, as JSON. */
 export const PRELOAD_VARIABLE = 'GREENROOM_PRELOAD'
 
+/** Marks a proxy's health checks. The proxy may be of another release, so it must not change. */
+export const PROXY_CHECK_HEADER = 'greenroom-check'
+
 export interface PreloadSettings {
   readonly rootPid: number
   /** What the root has added to `NODE_OPTIONS`. */
@@ -40,7 +43,7 @@ export interface Listener {
 
 /** A listening socket as libuv has it. Unlike a `net.Server`, it accepts nothing in the process that receives it. */
 export interface SocketHandle {
-  onconnection(status: number, client: unknown): void
+  onconnection(status: number, client: { close(): void } | undefined): void
   close(): void
 }
 
@@ -63,10 +66,20 @@ export type PreloadMessage =
   | { readonly type: 'preload:pong' }
   | { readonly type: 'preload:collected' }
 
+export interface DrainMessage {
+  readonly type: 'preload:drain'
+  readonly ms: number
+  readonly idleMs: number
+  /** For this first part of `ms`, the servers still accept, and fail the proxy's checks. */
+  readonly noticeMs: number
+  /** Whether the root has closed its sockets, so that no later instance takes their connections. */
+  readonly closesPorts: boolean
+}
+
 export type RootMessage =
   /** Comes with the socket, if the root holds it. */
   | { readonly type: 'preload:accept'; readonly key: string }
-  | { readonly type: 'preload:drain'; readonly ms: number; readonly idleMs: number }
+  | DrainMessage
   | { readonly type: 'preload:leave'; readonly why: string }
   /** Closes the connections that are left. */
   | { readonly type: 'preload:cut' }

@@ -3,9 +3,11 @@
 // keep the process small.
 import { channel } from 'node:diagnostics_channel'
 import { Server } from 'node:net'
+import { setTimeout as delay } from 'node:timers/promises'
 import { Connections } from './connections.ts'
 import {
   type Address,
+  type DrainMessage,
   LEAVE_CHANNEL,
   type LeaveRequest,
   PRELOAD_VARIABLE,
@@ -104,11 +106,8 @@ class Preload {
       case 'preload:collect':
         await (await import('./collect-garbage.ts')).collectGarbage()
         return this.#tell({ type: 'preload:collected' })
-      case 'preload:drain': {
-        await Promise.all(Array.from(this.#servers.values(), async (server) => await server.stopAccepting()))
-        const cut = await this.#connections.drain(message.ms, message.idleMs)
-        return this.#tell({ type: 'preload:drained', cut })
-      }
+      case 'preload:drain':
+        return await this.#drain(message)
       case 'preload:cut':
         return this.#connections.closeAll()
       case 'preload:leave': {
@@ -119,6 +118,16 @@ class Preload {
         return this.#tell({ type: 'preload:left' })
       }
     }
+  }
+
+  async #drain({ ms, idleMs, noticeMs, closesPorts }: DrainMessage): Promise<void> {
+    if (noticeMs > 0) {
+      for (const server of this.#servers.values()) server.failProxyChecks()
+      await delay(noticeMs)
+    }
+    await Promise.all(this.#servers.values().map(async (server) => await server.stopAccepting(closesPorts)))
+    const cut = await this.#connections.drain(ms - noticeMs, idleMs)
+    this.#tell({ type: 'preload:drained', cut })
   }
 
   readonly #tell = (message: PreloadMessage, handle?: SocketHandle): void => {

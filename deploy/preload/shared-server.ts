@@ -1,12 +1,15 @@
 import { rmSync } from 'node:fs'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type AddressInfo, type ListenOptions, Server } from 'node:net'
 import { resolve } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Address, Listener, PreloadMessage, SocketHandle } from './messages.ts'
+import { type Address, type Listener, type PreloadMessage, PROXY_CHECK_HEADER, type SocketHandle } from './messages.ts'
 import { hasFile, nameBeside, publishSocketFile, removeSocketFile, restoreSocketFile } from './socket-files.ts'
 
-/** An instance that drains takes the connections that wait on its port for at most this long. @limit Internal */
+/** Before a port closes, an instance takes the connections that wait on it for at most this long. @limit Internal */
 const EMPTY_BACKLOG_MS = 1_000
+/** A turn of the event loop that is shorter than this counts as idle. @limit Internal */
+const IDLE_TURN_MS = 0.25
 
 /** A call of `listen` with a fixed TCP port, or with the file of a Unix socket. */
 export interface Wanted {
@@ -18,6 +21,7 @@ export interface Wanted {
   readonly onListening: (() => void) | undefined
 }
 
+type Accepted = Parameters<SocketHandle['onconnection']>
 type Tell = (message: PreloadMessage, handle?: SocketHandle) => void
 
 /** Node's own, from before the preload replaces it. */
@@ -64,7 +68,6 @@ export class SharedServer {
   #listener: Listener | undefined
   /** Whether it has made a socket file that the root does not hold yet. */
   #ownsFile = false
-  #accepted = 0
 
   static speaksHttp(server: Server): boolean {
     return 'closeIdleConnections' in server || 'updateSettings' in server
@@ -113,17 +116,41 @@ export class SharedServer {
     else this.#listenOn(handle)
   }
 
-  /** Leaves new connections to other instances. It first takes those that wait, because the last close resets them. */
-  async stopAccepting(): Promise<void> {
-    const deadline = performance.now() + EMPTY_BACKLOG_MS
+  /** Answers the proxy's health checks with 503. All other requests still reach the program. */
+  failProxyChecks(): void {
+    const emit = this.#server.emit.bind(this.#server)
+    this.#server.emit = (event: string, ...args: unknown[]): boolean => {
+      const [request, response] = args as [IncomingMessage, ServerResponse]
+      if (event !== 'request' || !(PROXY_CHECK_HEADER in request.headers)) return emit(event, ...args)
+      response.writeHead(503).end()
+      return true
+    }
+  }
+
+  /** Leaves new connections to other instances. If the port closes, it first takes those that the kernel would reset. */
+  async stopAccepting(closesPort: boolean): Promise<void> {
     await nextTurn()
-    // Node may accept only one connection in each turn of its loop.
-    let before: number
-    do {
-      before = this.#accepted
-      await nextTurn()
-    } while (this.#accepted > before && performance.now() < deadline)
+    const waiting = closesPort && this.#acceptor.listening ? await this.#emptyBacklog() : []
     this.#acceptor.close()
+    for (const [status, client] of waiting) {
+      if (this.isOpen) handleOf(this.#server).onconnection(status, client)
+      else client?.close()
+    }
+  }
+
+  /** Accepts without serving, because more connections would arrive while their requests run. */
+  async #emptyBacklog(): Promise<Accepted[]> {
+    const deadline = performance.now() + EMPTY_BACKLOG_MS
+    const taken: Accepted[] = []
+    handleOf(this.#acceptor).onconnection = (...accepted) => void taken.push(accepted)
+    // Node may accept only once in each turn of its loop. After a long turn, a connection may be waiting again.
+    for (;;) {
+      const before = taken.length
+      const beganAt = performance.now()
+      await nextTurn()
+      const now = performance.now()
+      if (now > deadline || (taken.length === before && now - beganAt < IDLE_TURN_MS)) return taken
+    }
   }
 
   /** Tools that look for a free port listen on it at several addresses. A server that stays gets its error at `accept`. */
@@ -179,10 +206,7 @@ export class SharedServer {
 
   /** As in `node:cluster`, the server makes the sockets itself, so that its options, counts and limits apply. */
   #passConnections(): void {
-    handleOf(this.#acceptor).onconnection = (status, client) => {
-      this.#accepted += 1
-      handleOf(this.#server).onconnection(status, client)
-    }
+    handleOf(this.#acceptor).onconnection = (status, client) => handleOf(this.#server).onconnection(status, client)
   }
 
   #address(): Address | null {

@@ -7,6 +7,7 @@ import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { packageAround } from '../../rpc/functions/package-path.ts'
 import {
   type CutRequests,
+  type DrainMessage,
   type Listener,
   PRELOAD_VARIABLE,
   type PreloadMessage,
@@ -20,6 +21,9 @@ import { portOf } from './shared-sockets.ts'
 
 /** How long after its drain time an instance may answer. Then it counts as blocked. @limit Internal */
 const DRAIN_ANSWER_MS = 1_000
+// Caddy checks every 2 s, so tests cannot scale it.
+/** A host that stops fails the proxy's checks for this long before it closes a port. @limit Internal */
+const PROXY_NOTICE_MS = 3_000
 /** A note cuts a request's method and path to this length. @limit Internal */
 const MAX_REQUEST_NAME_LENGTH = 100
 
@@ -113,8 +117,7 @@ export class PreloadLink {
     this.#phase = 'draining'
     this.onDrain?.()
     if (!this.isAttached) return
-    const drain = { type: 'preload:drain', ms: release.drainMs, idleMs: scaled(DRAIN_IDLE_MS) } as const
-    const cut = await this.#ask(drain, this.#drained.promise)
+    const cut = await this.#ask(this.#drainMessage(), this.#drained.promise)
     if (cut?.count === 0) return
     const what = cut === undefined ? 'its event loop blocked' : showRequests(cut)
     note(`an instance of ${name} was stopped with ${what}, after the ${release.drainMs} ms of --drain`)
@@ -128,6 +131,16 @@ export class PreloadLink {
   /** Lets an application that has joined the mesh finish its calls. Its own drain warns of those that it cuts. */
   async finishCalls(why: string): Promise<void> {
     if (this.isAttached) await this.#ask({ type: 'preload:leave', why }, this.#left.promise)
+  }
+
+  /** Closing a port resets the connections that are opening, so the proxy should have stopped sending by then. */
+  #drainMessage(): DrainMessage {
+    const { runtime, release, sockets } = this.#context
+    const { health, domains = [] } = release.settings ?? {}
+    const closesPorts = Object.keys(sockets.addresses()).length === 0
+    const isChecked = health !== undefined && domains.length > 0 && this.mainListener !== undefined
+    const noticeMs = isChecked && runtime.drain.hasBegun ? Math.min(PROXY_NOTICE_MS, release.drainMs / 2) : 0
+    return { type: 'preload:drain', ms: release.drainMs, idleMs: scaled(DRAIN_IDLE_MS), noticeMs, closesPorts }
   }
 
   async #ask<T>(message: RootMessage, answer: Promise<T>): Promise<T | undefined> {

@@ -1,6 +1,7 @@
 // Writes sites in the syntax of Caddy 2.6 and later.
 import { isIPv6 } from 'node:net'
 import { headersFor } from '../health/health-request.ts'
+import { PROXY_CHECK_HEADER } from '../preload/messages.ts'
 import type { CaddySite } from './directives.ts'
 import type { Site, Upstream } from './sites.ts'
 
@@ -93,7 +94,8 @@ function reverseProxy(matcher: string, upstreams: readonly Upstream[], settings:
 function healthCheck({ path, origin }: Health, port: number): string[] {
   const { host, ...others } = headersFor(origin, port)
   // Caddy 2.6 ignores `host` in lower case.
-  const headers = Object.entries({ Host: host, ...others }).map(([name, value]) => `${name} ${asData(value)}`)
+  const fields = { Host: host, ...others, [PROXY_CHECK_HEADER]: '1' }
+  const headers = Object.entries(fields).map(([name, value]) => `${name} ${asData(value)}`)
   return [`health_uri ${asData(path)}`, 'health_interval 2s', 'health_timeout 5s', ...block('health_headers', headers)]
 }
 

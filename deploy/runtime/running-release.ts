@@ -207,7 +207,7 @@ export class RunningRelease {
 
   async #drainWithRoot(): Promise<void> {
     if (this.#holdsConnections()) await this.#awaitRestart()
-    // No successor comes, so a proxy should be refused at once and try another host.
+    // No successor comes, so a proxy should be refused and try another host.
     this.context.sockets.closeExcept()
     if (this.release.start !== undefined) return await this.retire('its host is stopping')
     // The root goes on to drain and stop its child actors.

@@ -21,11 +21,13 @@ test.each([
   const site = new Site(studio.folder, await freePort())
   const gate = join(studio.folder, 'gate')
   const top = `const gate = ${JSON.stringify(gate)}, hold = () => { while (fs.existsSync(gate)) fs.writeFileSync(gate + '.held', '') }; hold()`
+  // Together, these requests take longer than an instance goes on accepting.
+  const slow = 'slow: () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 40)'
   await using alpha = await new Host(studio, 'alpha', []).start()
   await command(
     0,
     'deploy',
-    site.write('one', { top, routes: 'hold, crash: () => process.exit(1)' }),
+    site.write('one', { top, routes: `hold, crash: () => process.exit(1), ${slow}` }),
     ...site.flags,
     '--drain',
     '30s',
@@ -36,7 +38,7 @@ test.each([
 
   const sockets = Array.from({ length: 50 }, () => connect(site.port, '127.0.0.1'))
   await Promise.all(sockets.map(async (socket) => await once(socket, 'connect')))
-  for (const socket of sockets) socket.write('GET / HTTP/1.0\r\n\r\n')
+  for (const socket of sockets) socket.write('GET /slow HTTP/1.0\r\n\r\n')
   const answers = Promise.all(sockets.map(async (socket) => await text(socket).catch(String)))
   alpha.program.kill('SIGTERM')
   await eventually('the host drains', () => findActors({ where: { groups: [CODE_GROUP] } }).length === 0, 20_000)
