@@ -179,12 +179,20 @@ test.skipIf(whyNoSystemd() !== undefined)(
         .soft(findings.filter(({ severity, what }) => severity === 'problem' && !what.startsWith('shop ')))
         .toEqual([])
 
+      // Nobody knows to which host a visitor moves, so any crash during a failover could excuse a lost request.
+      const switchOff = async (machine: SystemdMachine): Promise<void> => {
+        load.crashEdition('none')
+        await load.untilAllServed()
+        await load.switchOff(machine)
+        await load.untilAllServed()
+        load.crashEdition('two')
+      }
       // The drop of delta, which reloads Caddy, then falls due during the database's failover.
       const beforeDrop = delay(PROXY_PATIENCE_MS - 5_000)
-      expect.soft(await load.failuresOf(async () => await load.switchOff(delta))).toEqual([])
+      expect.soft(await load.failuresOf(async () => await switchOff(delta))).toEqual([])
       expect(await untilReplicated(alpha)).toBe(leading.name)
       await beforeDrop
-      expect.soft(await load.failuresOf(async () => await load.switchOff(leading))).toEqual([])
+      expect.soft(await load.failuresOf(async () => await switchOff(leading))).toEqual([])
       expect.soft(await load.failuresOf(async () => await untilDropped(alpha, delta))).toEqual([])
     } finally {
       await load.stop()

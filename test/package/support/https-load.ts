@@ -129,10 +129,7 @@ export class Load {
 
   #wasInFlightAtLoss({ startedAt, endedAt, error, stickyTo }: Write | (BadRequest & Partial<Write>)): boolean {
     const losses = [...this.#crashesThatCanCause(error, endedAt), ...this.#powerCuts]
-    // Caddy moves a visitor off a host that is switched off, to any other.
-    const hasMoved = this.#powerCuts.some(({ host, to }) => host === stickyTo && to < startedAt)
-    const servedBy = hasMoved ? undefined : stickyTo
-    return losses.some(({ host, from, to }) => host === (servedBy ?? host) && startedAt <= to && endedAt >= from)
+    return losses.some(({ host, from, to }) => host === (stickyTo ?? host) && startedAt <= to && endedAt >= from)
   }
 
   /** A crash closes its connections. Caddy then answers 502, or an empty 503 if no host was healthy. */
