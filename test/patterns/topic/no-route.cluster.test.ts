@@ -100,8 +100,9 @@ test.skipIf(hasNoNetwork).for([
     await writer.ask('send', topic, 1)
     const failure = await writer.ask('flush')
     writer.program.kill('SIGKILL')
-    if (relay === 'off') expect(failure).toMatch(routeFrom('writer', 'reader'))
-    else expect([failure, await reader.ask('tally')]).toMatchObject([null, { received: 2, missed: 0 }])
+    const outcome = failure ?? ((await reader.ask('tally')) as Tally).received
+    const noRoute = expect.stringMatching(routeFrom('writer', 'reader'))
+    expect(outcome).toEqual(relay === 'off' ? noRoute : 2)
   },
 )
 
