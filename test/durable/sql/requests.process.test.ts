@@ -195,7 +195,11 @@ test("an entity's start does not overtake a committed one", async () => {
 })
 
 test('an overdue start that was cancelled without a replica never begins', async () => {
-  const { job, begun } = declareEcho()
+  const begun: number[] = []
+  const job = declare('job', async (flow, number: number) => {
+    begun.push(number)
+    await flow.receive('never')
+  })
   const { act, client, start } = await serveApplication(postgres(), [job], { count: 0 })
   const run = job.get('1').with({ transaction: client, delayMs: 1 })
   await act(() => transact(client, () => run.start(1).then(() => run.cancel())))

@@ -74,7 +74,10 @@ describe.each(['SQLite', 'PostgreSQL'])('in a new %s database', (database) => {
   })
 
   test('only the last debounce runs, although all are overdue when a worker comes', async (context) => {
-    const { job, begun, act, start } = await withoutWorker(await newStore(context))
+    const begun: number[] = []
+    // Without limits, a run begins in the commit of its start.
+    const job = declare('job', (flow, number: number) => flow.step('note', () => void begun.push(number)))
+    const { act, start } = await serve([job], { count: 0, store: await newStore(context) })
     const debounce = (key: string, number: number, delayMs = 1) =>
       job.get(key).with({ delayMs, replace: true }).start(number)
     const first = await start('a')
