@@ -1,4 +1,5 @@
 // Isolated: it measures the heap, which depends on how V8 has compiled the histogram for earlier files.
+import { GCProfiler } from 'node:v8'
 import { describe, expect, test } from 'vitest'
 import { LatencyHistogram, MAX_LATENCY_US } from '../../../rpc/stats/latency-histogram.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -110,11 +111,19 @@ describe('recording is cheap', () => {
 
   test('it allocates nothing', async () => {
     const histogram = new LatencyHistogram()
-    // a collection that hides something is a change as well
     const allocated = (): number => {
+      const profiler = new GCProfiler()
+      profiler.start()
       const before = process.memoryUsage().heapUsed
       record(histogram, 1_000_000)
-      return Math.abs(process.memoryUsage().heapUsed - before)
+      const grown = process.memoryUsage().heapUsed - before
+      // A collection can leave the heap at its old size, and so hide any amount.
+      const freed = profiler
+        .stop()
+        .statistics.map(
+          ({ beforeGC, afterGC }) => beforeGC.heapStatistics.usedHeapSize - afterGC.heapStatistics.usedHeapSize,
+        )
+      return freed.reduce((sum, bytes) => sum + bytes, grown)
     }
     // until V8 has optimized it, which it does in another thread, each call makes a double: 16 MB a round
     await eventually('it is optimized', () => allocated() < 1_000_000)
