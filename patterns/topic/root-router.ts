@@ -274,7 +274,7 @@ export class RootRouter implements Router {
   #noteAwaits(record: ActorRecord): void {
     if (record.peerId === this.#runtime.self.id) return
     this.#waiting.update(record)
-    this.#directory.greetWaiting(record, this.#published.topics)
+    if (record.adverts?.awaits !== undefined) this.#directory.greetWaiting(record, this.#published.topics)
   }
 
   #followMembers({ discovery, network }: ActorRuntime, scope: CancelScope): void {
