@@ -27,11 +27,13 @@ export interface Flow<Signals = AnySignals> {
    * The copy has the result's data and the values of its getters, up to three getters deep. It lacks methods, promises,
    * streams, fields that are not enumerable, and a client's internals. Using one throws `InvalidArgument`, which names the
    * step. So does passing on a copy that lacks data, because that looked like a client or was too large. Of an object with a
-   * `toJSON`, only its JSON goes on to a caller or `flow.show`. A child gets its fields, so give it `String(amount)` for a Decimal.
+   * `toJSON`, only its JSON goes on to a caller or `flow.show`. An error's `toJSON` hides fields wherever a page may get it.
+   * A receiver gets an `InvalidArgument` in place of a stream, a promise or headers. A child or a restart gets an object's
+   * fields, and refuses one that stands for a text or a number: give it `String(amount)` for a Decimal.
    *
-   * Steps that overlap run together, up to 100 at a time, and none settles until all have ended. A failure cancels no other
-   * step, and is thrown only when the other branches have no further step. `Promise.race` thus waits for all, and gives the
-   * first in its list that has succeeded.
+   * Steps that overlap run together, up to 100 at a time, and none settles until all have ended. Failures then settle first,
+   * and cancel no other step. During a `Promise.race` or `Promise.any`, the steps settle in the order of their ends. The run
+   * becomes `stuck` if a branch loses a race only because its next step had to wait, or if nothing awaits a failure.
    *
    * Its calls to entities commit once if each attempt passes the same arguments or the same `id`. That holds for as long as
    * the step can run again. It holds for 24 hours for an entity in another store, and for the nested calls of a call that has
@@ -113,7 +115,7 @@ export interface Flow<Signals = AnySignals> {
     body: (nursery: FlowNursery<Result>) => unknown,
     options?: FlowNurseryOptions,
   ): Promise<Record<string, Result>>
-  /** Runs clean-up, whose operations ignore the cancels of the run and of the nurseries around it. After steps that have overlapped or failed, it first waits for the steps of other branches. */
+  /** Runs clean-up, whose operations ignore the cancels of the run and of the nurseries around it. It first waits until the other branches have no further step, unless it directly follows a failure that has not left its own branch. */
   shield<Result>(body: () => Result): Promise<Awaited<Result>>
   /**
    * Sets the run's `shown`, which callers read, watch and query. It commits with the next operation, or within about a second

@@ -239,6 +239,10 @@ export class Driver implements Effects {
     return await this.#guard(async () => await this.#giveUp(problem))
   }
 
+  async replay(): Promise<never> {
+    return await this.#guard(async () => this.#stop())
+  }
+
   show(shown: Uint8Array | undefined): void {
     this.#shown = shown
   }
@@ -277,6 +281,7 @@ export class Driver implements Effects {
       hold: (step) => this.#hold(step),
       commit: (operations, spentRecords) => this.#commitSteps(operations, [...spentRecords]),
       wrapStep: testHooks?.wrapStep.bind(testHooks, this),
+      hasOrderMark: () => this.#journal.hasOrderMark,
       takeEntry: (id) => this.#journal.take(id),
     }
   }

@@ -28,6 +28,8 @@ export interface Effects {
   restart(args: Uint8Array): Promise<never>
   /** Gives the run up, and aborts its steps. It may be called while another effect is under way. */
   misfit(problem: string): Promise<never>
+  /** Leaves the run to a new execution. Effects that run no steps do not need it. */
+  replay?(): Promise<never>
   /** Sets the encoded value that the next commit shows, if any. */
   show(shown: Uint8Array | undefined): void
   /** @param text the rest of a sentence that begins with the run */

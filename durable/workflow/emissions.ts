@@ -1,7 +1,7 @@
 import { Condition } from '../../node/async/condition.ts'
 import type { Emitted } from '../kind/run-state.ts'
 import { encodeValue } from './journal.ts'
-import { toSend } from './step-result.ts'
+import { toSend } from './to-send.ts'
 
 /** The emitted values that a replica keeps of one run, and their encoded size. @limit Internal, with MAX_EMITTED_BYTES */
 const MAX_EMITTED_VALUES = 100_000
@@ -43,7 +43,7 @@ export class Emissions {
   /** @throws InvalidArgument or LimitExceeded if the value cannot be sent */
   add(emitted: Emitted): void {
     if (emitted.index === 0) this.#beginAttempt()
-    const value = encodeValue(toSend(emitted.value), 'an emitted value')
+    const value = encodeValue(toSend(emitted.value, 'user'), 'an emitted value')
     this.#values.set(this.end, { ...emitted, value })
     this.#bytes += value.length
     while (this.#values.size > MAX_EMITTED_VALUES || this.#bytes > MAX_EMITTED_BYTES) this.#dropOldest()

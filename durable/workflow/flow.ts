@@ -8,7 +8,7 @@ import { checkName, joinId, retriedId } from '../kind/run-names.ts'
 import { describeUnknownSignal } from '../kind/workflow-definition.ts'
 import { looksLikeTimestamp } from '../transaction/due-time.ts'
 import { Branches, type Surroundings } from './branches.ts'
-import { showCallSite } from './call-site.ts'
+import { currentSite, showCallSite } from './call-site.ts'
 import { type Effects, valueOf } from './effects.ts'
 import { ErrorPlaces } from './error-places.ts'
 import { encodeShown, readNurseryOptions, readReceiveOptions, readSignalNames, readWhen } from './flow-arguments.ts'
@@ -17,10 +17,11 @@ import { encodeValue, type Ending, type Journal } from './journal.ts'
 import { NurseryBlock } from './nursery-block.ts'
 import { OperationNames } from './operation-names.ts'
 import type { Finish } from './operation-types.ts'
+import { PromiseWatch, unwatched } from './promise-watch.ts'
 import { Replay } from './replay.ts'
 import { type Outcome, type Run, RUN_SCOPE } from './run.ts'
 import { Sequencer } from './sequencer.ts'
-import { toSend } from './step-result.ts'
+import { checkWhole, toSend } from './to-send.ts'
 import { readStep } from './step.ts'
 
 const WHOLE_RUN: Surroundings = { blocks: [], scopes: [RUN_SCOPE] }
@@ -37,6 +38,7 @@ export class Execution {
   readonly #sequencer: Sequencer
   readonly #places: ErrorPlaces
   readonly #branches = new Branches(() => this.#warnOfOtherScope())
+  readonly #watch = new PromiseWatch()
   readonly #names: OperationNames
   /** The encoded arguments of `flow.restart`. */
   #nextArguments: Uint8Array | undefined
@@ -51,7 +53,7 @@ export class Execution {
     this.#names = new OperationNames(kind.workflow!, journal, run)
     this.#effects = effects
     this.#places = new ErrorPlaces(journal)
-    this.#sequencer = new Sequencer(run, this.#replay, effects)
+    this.#sequencer = new Sequencer(run, this.#replay, effects, this.#watch)
   }
 
   /** It never settles. The effects learn how it ends. */
@@ -59,9 +61,14 @@ export class Execution {
     const call = (): unknown => this.#kind.workflow!.fn(this.#flow(), ...this.#journal.args)
     // Branches can outlast the function, so they need its scope until they are closed.
     const outcome = await this.#branches.run(WHOLE_RUN, async () => {
-      const returned = await outcomeOf(new Promise((resolve) => resolve(call())))
+      const returned = await outcomeOf(
+        new Promise((resolve) => {
+          this.#watch.start()
+          resolve(call())
+        }),
+      )
       this.#effects.observer?.noteEnded(returned)
-      await this.#sequencer.close('error' in returned)
+      await this.#watch.outside(() => this.#sequencer.close('error' in returned))
       return returned
     })
     const problem = this.#refuseEnd(outcome)
@@ -72,19 +79,20 @@ export class Execution {
 
   /** Its methods need no `this`, so a function may take them apart. */
   #flow(): Flow {
-    const places = this.#places
+    const begin = <T>(operation: () => Promise<T>): Promise<T> =>
+      this.#watch.adopt(unwatched(() => this.#places.trace(operation)))
     const flow = {
       key: this.#key,
       user: this.#user,
-      step: (name: string, fn: unknown, retry: unknown) => places.trace(() => this.#step(name, fn, retry)),
-      sleep: (name: string, when: unknown) => places.trace(() => this.#sleep(name, when)),
-      receive: (names: unknown, options = {}) => places.trace(() => this.#receive(names, options)),
+      step: (name: string, fn: unknown, retry: unknown) => begin(() => this.#step(name, fn, retry)),
+      sleep: (name: string, when: unknown) => begin(() => this.#sleep(name, when)),
+      receive: (names: unknown, options = {}) => begin(() => this.#receive(names, options)),
       nursery: (name: string, body: Block, options = {}) =>
-        places.trace(() => this.#nursery(name, body, options).then(valueOf)),
-      call: (...args: Parameters<FlowNursery['start']>) => places.trace(() => this.#call(...args)),
-      shield: (body: () => unknown) => handled(this.#shield(body)),
+        begin(() => this.#nursery(name, body, options).then(valueOf)),
+      call: (...args: Parameters<FlowNursery['start']>) => begin(() => this.#call(...args)),
+      shield: (body: () => unknown) => this.#watch.adopt(this.#shield(body)),
       restart: (...args: unknown[]) => this.#restart(args),
-      show: (value: unknown) => this.#effects.show(encodeShown(toSend(value))),
+      show: (value: unknown) => this.#effects.show(encodeShown(toSend(value, 'user'))),
       now: () => this.#sequencer.time,
     }
     return flow as Flow
@@ -165,6 +173,7 @@ export class Execution {
       around: () => this.#around(),
       ended: () => this.#journal.childrenOf(id),
       storedName: (child) => this.#names.ofChild(name, child),
+      hasEnded: (operation) => this.#replay.hasEnded(operation),
       undone: this.#journal.undone,
     })
     sequencer.blocks = inside.blocks
@@ -190,6 +199,7 @@ export class Execution {
 
   /** The restart itself follows when the function has returned, so its `finally` blocks run. */
   #restart(args: readonly unknown[]): Promise<void> {
+    checkWhole(args, 'the arguments of flow.restart')
     this.#nextArguments = encodeValue(toSend(args, 'run'), 'the arguments of flow.restart')
     this.#sequencer.isRestarting = true
     return Promise.resolve()
@@ -202,7 +212,7 @@ export class Execution {
   #warnOfOtherScope(): void {
     if (this.#hasWarned) return
     this.#hasWarned = true
-    const place = showCallSite(new Error('an operation'))
+    const place = showCallSite(currentSite())
     this.#effects.warn(
       `has an operation${place} inside failAfter, moveOnAfter, shield or another cancel scope, which has no effect on it: use the timeoutMs of flow.step, flow.receive or flow.nursery, or flow.shield`,
     )
@@ -220,8 +230,9 @@ export class Execution {
     if ('error' in outcome) logForUsers(this.#kind, this.#key, outcome.error)
     try {
       const what = `the ${status === 'done' ? 'result' : 'error'} of ${this.#kind.name}`
+      const receiver = this.#kind.allow === undefined ? 'caller' : 'user'
       const place = 'error' in outcome ? this.#places.find(outcome.error) : undefined
-      return { type: 'finish', status, outcome: encodeValue(toSend(outcome), what), place }
+      return { type: 'finish', status, outcome: encodeValue(toSend(outcome, receiver), what), place }
     } catch (error) {
       logForUsers(this.#kind, this.#key, error)
       return { type: 'finish', status: 'failed', outcome: encodeValue({ error }, 'an error') }

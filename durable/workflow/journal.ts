@@ -23,6 +23,12 @@ const PAGE_BYTES = 1_200
 /** Pages that are loaded at once. */
 const PAGES_AT_ONCE = 256
 
+/**
+ * Comes before the first group that release 0.6.0 would answer in another order. That release takes it for an operation which
+ * its code does not reach, and so leaves the run to a newer replica. The id is in its message.
+ */
+export const ORDER_MARK = { type: 'cancel', id: 'steps that need greenroom 0.7.0 (upgrade this replica)#1' } as const
+
 /** An operation that has ended. It has failed if it has the field `error`. */
 export interface OperationEntry {
   readonly type: 'step' | 'sleep' | 'receive' | 'nursery' | 'start' | 'next' | 'cancel' | 'join'
@@ -38,6 +44,10 @@ export interface OperationEntry {
   readonly place?: string | undefined
   /** For a step that has run together with others. */
   readonly group?: GroupMark
+  /** For a step whose number depends on timing: the branch that has called it. */
+  readonly branch?: string
+  /** Its place in the journal. It is filled in when the journal is read, but only after {@link ORDER_MARK}. */
+  position?: number
   /** Set inside `flow.shield`. */
   readonly isShielded?: true
   /** For a failed step: set if the code does not get the error, but runs the step again at that point. */
@@ -155,6 +165,7 @@ export async function readArguments(load: LoadTimer, path: string, run: Run): Pr
 /** What a driver has read of a journal, and has not used yet. */
 export class Journal {
   args: readonly unknown[] = []
+  hasOrderMark = false
   /** By id, in the order of their ends. */
   readonly operations = new Map<string, OperationEntry>()
   /** How often a retry has undone each step or start, by id. */
@@ -238,6 +249,7 @@ export class Journal {
         for (const entry of entries.map((one) => decode(one) as Entry))
           if (entry.type === 'signal') this.#add(entry, index)
     }
+    this.hasOrderMark = false
     this.operations.clear()
     this.undone.clear()
     this.#children.clear()
@@ -282,9 +294,11 @@ export class Journal {
       case 'retry':
         return void this.operations.delete(entry.id)
       default:
+        if (this.hasOrderMark) entry.position = this.#position
         if (entry.type === 'receive' && !('error' in entry))
           entry.value = this.#takeSignals(entry.signal ?? baseNameOf(entry.id), 1)
-        this.operations.set(entry.id, withExtras(entry))
+        if (entry.id === ORDER_MARK.id) this.hasOrderMark = true
+        else this.operations.set(entry.id, withExtras(entry))
     }
   }
 }

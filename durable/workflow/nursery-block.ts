@@ -13,7 +13,7 @@ import { type ChildEntry, encodeValue, type Ending, type OperationEntry } from '
 import type { StartOperation } from './operation-types.ts'
 import type { Outcome } from './run.ts'
 import type { Sequencer } from './sequencer.ts'
-import { toSend } from './step-result.ts'
+import { checkWhole, toSend } from './to-send.ts'
 
 /** The failures of one nursery that its `AggregateError` holds. Its message counts all. @limit Internal */
 const MAX_NURSERY_ERRORS = 100
@@ -34,6 +34,8 @@ interface BlockHost {
   readonly ended: () => readonly ChildEntry[]
   /** The name under which the run stores a child. It differs if the child was renamed. */
   readonly storedName: (child: string) => string
+  /** Whether the journal has an operation that the code has yet to pass. */
+  readonly hasEnded: (id: string) => boolean
   /** How often a retry has undone each start. */
   readonly undone: ReadonlyMap<string, number>
 }
@@ -171,8 +173,11 @@ export class NurseryBlock {
     if (stored !== name) this.#newNames.set(stored, name)
     const id = startId(nursery, stored)
     checkChildKey(kind.name, treePrefix(this.#place.workflow, this.#place.key) + id)
+    const what = `the arguments of the child '${name}'`
+    // Earlier releases have started children with any arguments.
+    if (!this.#host.hasEnded(id)) checkWhole(args, what)
     // The code may change its arguments before they are committed.
-    const encoded = encodeValue(toSend(args, 'run'), `the arguments of the child '${name}'`)
+    const encoded = encodeValue(toSend(args, 'run'), what)
     this.#children.set(name, undefined)
     const copies = decode(encoded) as unknown[]
     const undone = this.#host.undone.get(id)

@@ -24,6 +24,8 @@ export type StepOperation = Named & {
   readonly type: 'step'
   readonly result?: StepResult | undefined
   readonly isInGroup?: boolean
+  /** Set if the journal needs its order mark before this step. */
+  readonly addsOrderMark?: boolean
   /** What its idempotency key is made of. That is its id, except after some retries. */
   readonly keyId: string
 }

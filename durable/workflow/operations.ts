@@ -8,7 +8,7 @@ import { Transaction } from '../transaction/transaction.ts'
 import { cancelOf, cancelOfChildren, isCancelled } from './cancels.ts'
 import { slowCaughtCancels } from './caught-cancels.ts'
 import { isReady, overdueAround } from './deadlines.ts'
-import { type OperationEntry, shieldField } from './journal.ts'
+import { encodeValue, type OperationEntry, ORDER_MARK, shieldField } from './journal.ts'
 import type { Advance, Fence, Finish, Operation, StartOperation, StepOperation, StepResult } from './operation-types.ts'
 import { needsToken } from './queue/slot-request.ts'
 import { restartRun } from './restart.ts'
@@ -140,6 +140,7 @@ function apply(row: RunRow, operation: Advance['operations'][number]): void {
   if (operation.type === 'cancel') return cancelChildren(row, operation)
   if (operation.type === 'finish') return finish(row, operation)
   if (operation.type === 'join') return join(row, operation)
+  if (operation.type === 'step' && operation.addsOrderMark === true) row.append(encodeValue(ORDER_MARK, 'a mark'))
   if (operation.type === 'step' && operation.result !== undefined) return endAttempt(row, operation, operation.result)
   if (operation.type === 'start' && operation.isDeferred === true) return startChild(row, operation)
   if (row.run.wait?.id !== operation.id && operation.type !== 'next') timeOutAround(row.run, operation)

@@ -4,7 +4,7 @@ import { baseNameOf } from '../kind/run-names.ts'
 import { Journal, readArguments } from './journal.ts'
 import type { RunLoads } from './read-tree.ts'
 import { showRun } from './show-run.ts'
-import { toSend } from './step-result.ts'
+import { toSend } from './to-send.ts'
 import { RUN_ROW_ID, type RunValue, unreadRowId } from './tree-rows.ts'
 import { valueText } from './value-text.ts'
 

@@ -54,6 +54,14 @@ export class Replay {
     return this.#unused.size === 0
   }
 
+  /** Whether the code has yet to reach work that was stored in the order of release 0.6.0. */
+  get isBeforeOrderMark(): boolean {
+    const [next] = this.#unused
+    if (next === undefined) return false
+    const entry = this.#journal.operations.get(next)
+    return entry === undefined ? !this.#journal.hasOrderMark : entry.position === undefined
+  }
+
   get blocksSteps(): boolean {
     return this.#unused.size > this.#postponed.size
   }

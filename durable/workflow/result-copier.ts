@@ -30,6 +30,14 @@ const OF_CLIENT = 'it belongs to a stream, a client or other internals'
 /** Stored formats. What is lacking for these reasons may be data, so its owner cannot leave the run without it. */
 export const LIKE_CLIENT = 'it has methods and no toJSON, and so may be a client with secrets'
 export const NO_ROOM = 'the result would be too large'
+/** Stored formats too. Most code does not use what is lacking for these reasons, so an error goes in its place. */
+export const UNREAD = {
+  stream: 'it is a stream or an emitter',
+  promise: 'it is a promise',
+  getter: 'the result has too many getters',
+} as const
+/** A stored format. It marks the fields of an error that stay in the run, but that users do not get. */
+export const HIDDEN = 'its toJSON hides it'
 /** The codec restores these fields of an error. */
 const ERROR_FIELDS = /^(name|message|stack|code|errors?|suppressed)$/
 /** These are rebuilt from their entries, so their methods work. */
@@ -168,6 +176,7 @@ export class Copier {
     }
     if (list !== undefined) extras.push([list, [copy], methods, [...(source as Headers)]])
     else if (methods.length > 0) extras.push(['method', [copy], methods, true])
+    if (isError(source) && 'toJSON' in source) extras.push(['lack', [copy], hiddenFields(source), HIDDEN])
   }
 
   #getter(source: object, copy: object, key: string, isExtra = true): Extra {
@@ -205,12 +214,12 @@ export class Copier {
     const why = this.#whyLeftOut(key, value, source, true)
     if (key !== 'toJSON' || value === source) return []
     if (why !== undefined) return [['lack', [copy], [], LIKE_CLIENT]]
-    return isCollection(source) && Object.keys(copy).length > 0 ? [] : [['conversion', [copy], [key], this.#add(value)]]
+    const isSameList = Array.isArray(source) && attempt(() => JSON.stringify([...source]) === JSON.stringify(value))
+    return isSameList === true ? [] : [['conversion', [copy], [key], this.#add(value)]]
   }
 
   #read(source: object, key: string, runsCode: boolean): { value?: unknown; failure?: string } {
-    if (runsCode && (this.#isSpent() || this.#extras.length > GETTER_LEVELS + 1))
-      return { failure: 'the result has too many getters' }
+    if (runsCode && (this.#isSpent() || this.#extras.length > GETTER_LEVELS + 1)) return { failure: UNREAD.getter }
     return attempt(() => ({ value: Reflect.get(source, key) as unknown })) ?? { failure: 'its getter has thrown' }
   }
 
@@ -229,14 +238,15 @@ export class Copier {
     if (types.isPromise(value)) {
       // Nobody can await it any more, and its rejection would end the process.
       attempt(() => void Promise.prototype.then.call(value, undefined, () => {}))
-      return 'it is a promise'
+      return UNREAD.promise
     }
     if (!INTERNAL.test(name) && attempt(() => isResponseStream(value)) === true) return undefined
     const isOfClient = attempt(() => isInternal(name, value)) !== false
     const why = attempt(() => this.#whyClient(value, key, holder)) ?? OF_CLIENT
-    if (why !== false) return isOfClient ? OF_CLIENT : why
+    const internal = !INTERNAL.test(name) && attempt(() => isStream(value)) === true ? UNREAD.stream : OF_CLIENT
+    if (why !== false) return isOfClient ? internal : why
     if (!isOfClient) return undefined
-    return !isExtra && this.#keepsInternals && isWhole(value) ? undefined : OF_CLIENT
+    return !isExtra && this.#keepsInternals && isWhole(value) ? undefined : internal
   }
 
   /** A result can have methods too, so what counts is how the result leads to an object that has some. */
@@ -254,15 +264,21 @@ export class Copier {
   }
 }
 
+function isStream(value: object): boolean {
+  return value instanceof EventEmitter || value instanceof ReadableStream
+}
+
+/** The fields that an error's own `toJSON` leaves out. That JSON itself is never used, because it can have a client's settings. */
+export function hiddenFields(error: Error): string[] {
+  const json: unknown = 'toJSON' in error && attempt(() => (error.toJSON as () => unknown)())
+  if (json === false || json === error) return []
+  const shown = new Set(partsOf(json).flatMap((part) => Object.keys(part)))
+  return Object.getOwnPropertyNames(error).filter((key) => !shown.has(key) && !/^(name|message|stack|code)$/.test(key))
+}
+
 function isInternal(key: string, value: object): boolean {
   const keys = Object.keys(value)
-  if (
-    INTERNAL.test(key) ||
-    ArrayBuffer.isView(value) ||
-    value instanceof EventEmitter ||
-    value instanceof ReadableStream
-  )
-    return true
+  if (INTERNAL.test(key) || ArrayBuffer.isView(value) || isStream(value)) return true
   return key !== '' && Object.getPrototypeOf(value) !== Object.prototype && keys.some((name) => CREDENTIAL.test(name))
 }
 
@@ -346,7 +362,7 @@ function isLeaf(value: object): boolean {
   return types.isBoxedPrimitive(value) ? !types.isSymbolObject(value) : !types.isProxy(value) && value instanceof URL
 }
 
-function isCollection(value: object): boolean {
+export function isCollection(value: object): boolean {
   return Array.isArray(value) || types.isMap(value) || types.isSet(value)
 }
 

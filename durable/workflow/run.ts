@@ -49,8 +49,8 @@ export interface OpenNursery {
   readonly goesBack?: { readonly start: string; readonly from: string }
 }
 
-/** Says of a step's group: the id of its first step, its size so far, and the milliseconds from its first call to its last. */
-export type GroupMark = readonly [firstId: string, size: number, spanMs: number]
+/** Says of a step's group: its first step, its size so far, the milliseconds from its first call to its last, and whether it races. */
+export type GroupMark = readonly [firstId: string, size: number, spanMs: number, isRace?: true]
 
 /** An operation that has begun and is not in the journal yet. */
 export interface Wait {

@@ -1,17 +1,21 @@
 // Puts the operations of one execution in order, and gives each its stored ending or passes it to the driver.
 // An overlap that cannot work makes the run stuck. No promise settles after that, so no `catch` can hide the mistake.
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Condition } from '../../node/async/condition.ts'
+import { describeError } from '../../node/errors/errors.ts'
+import { isObject } from '../../node/errors/is-error.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { nameOf } from '../kind/run-names.ts'
 import { Turn } from '../transaction/turn.ts'
 import type { Surroundings } from './branches.ts'
-import { showCallSite } from './call-site.ts'
+import { currentSite, placeOfError, showCallSite, showPlace } from './call-site.ts'
 import { type Effects, never } from './effects.ts'
 import type { Ending, OperationEntry } from './journal.ts'
+import { NAMESAKE_CURE, Namesakes } from './namesakes.ts'
 import type { Operation, StepOperation } from './operation-types.ts'
+import { afterMicrotasks, type PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
 import { type Run, RUN_SCOPE } from './run.ts'
+import type { Member, StepGroup } from './step-group.ts'
 import type { StepCode } from './step.ts'
 import { Steps } from './steps.ts'
 
@@ -28,6 +32,10 @@ export class Sequencer {
   readonly #replay: Replay
   readonly #effects: Effects
   readonly #steps: Steps
+  readonly #watch: PromiseWatch
+  readonly #namesakes: Namesakes
+  /** By their errors. */
+  readonly #failedSteps = new WeakMap<object, Member>()
   readonly #hasShown: boolean
   /** The open operation that is neither a step nor queued. */
   #wait: { readonly id: string; readonly ended: Promise<unknown> } | undefined
@@ -38,18 +46,21 @@ export class Sequencer {
   #openShields = 0
   readonly #shieldClosed = new Condition()
   #isHalted = false
+  #hasRunSteps = false
 
-  constructor(run: Run, replay: Replay, effects: Effects) {
+  constructor(run: Run, replay: Replay, effects: Effects, watch: PromiseWatch) {
     this.time = run.round?.at ?? run.begunAt ?? 0
     this.#replay = replay
     this.#effects = effects
     this.#hasShown = run.shown !== undefined
-    this.#steps = new Steps(replay, {
+    this.#watch = watch
+    this.#namesakes = new Namesakes(watch)
+    this.#steps = new Steps(replay, watch, {
       untilFree: () => this.#queue,
-      run: (group) => effects.runSteps(group, this.blocks),
+      run: (group) => this.#runSteps(group),
       misfit: (problem) => this.misfit(problem),
-      warn: (text) => effects.warn(text),
       onEnding: (ending) => this.#notePassed(ending),
+      onAnswer: (member) => this.#noteAnswered(member),
       skipReplacement: (operation) => this.#skipReplacement(operation),
     })
   }
@@ -58,25 +69,30 @@ export class Sequencer {
   step(operation: StepOperation, given: StepCode, around: Surroundings): Promise<Ending> {
     if (!this.#admits(operation, around)) return never()
     const ending = this.#take(operation)
+    const branch = this.#checkNamesakes(operation, given, ending)
     if (this.#isHalted) return never()
     const isFirst = this.#steps.group === undefined
     if (isFirst) this.#site = given.site
     // The group runs in the async context of its first step.
-    const code = isFirst || ending !== undefined ? given : { ...given, context: new SavedContext() }
-    return new Promise((resolve) => {
-      const answer = (final: Ending): void => resolve(this.#answer(operation, final))
-      this.#steps.add({ operation, code, answer, ending })
+    return this.#watch.outside(() => {
+      const context = isFirst || ending !== undefined ? undefined : new SavedContext()
+      return new Promise((answer) =>
+        this.#steps.add({ operation, code: { ...given, branch, context }, answer, ending }),
+      )
     })
   }
 
   /** Runs an operation that nothing may overlap. */
   async alone(operation: Operation, around: Surroundings): Promise<Ending> {
-    if (this.#steps.mayHaveStragglers && Turn.current() === undefined) await this.#steps.untilQuiet()
+    if (this.#watch.mayHaveStragglers && Turn.current() === undefined) await this.#steps.untilQuiet()
     if (!this.#admits(operation, around)) return await never()
+    // The code may still await the promise of a step itself after this wait.
+    const unhandled = this.#watch.findUnhandled().find(({ isOperation }) => !isOperation)
+    if (unhandled !== undefined && around.scopes[0] === RUN_SCOPE) return await this.#refuseUnhandled(unhandled.error)
     const ended = this.#queue.then(async () => await this.#match(operation))
-    this.#steps.mayHaveStragglers = false
+    this.#watch.mayHaveStragglers = false
     this.#wait = { id: operation.id, ended }
-    this.#site = this.#replay.hasEnded(operation.id) ? undefined : new Error('a wait')
+    this.#site = this.#replay.hasEnded(operation.id) ? undefined : currentSite()
     const ending = await ended
     this.#wait = undefined
     this.#notePassed(ending)
@@ -85,6 +101,9 @@ export class Sequencer {
 
   /** Runs a start or cancel of children after those before it. */
   async queued(operation: Operation, around: Surroundings): Promise<Ending> {
+    const { group, answering } = this.#steps
+    if (this.#watch.mayHaveStragglers && (group ?? answering) !== undefined && Turn.current() === undefined)
+      await this.#steps.untilQuiet()
     if (!this.#admits(operation, around)) return await never()
     const ended = this.#queue.then(async () => await this.#match(operation))
     this.#queue = ended
@@ -94,7 +113,8 @@ export class Sequencer {
 
   /** Runs the body of a shield. */
   async shield(body: () => Promise<unknown>, { scopes }: Surroundings): Promise<unknown> {
-    const held = scopes.length > 0 && Turn.current() === undefined ? this.#steps.holdShield() : undefined
+    const mayWait = scopes.length > 0 && Turn.current() === undefined
+    const held = mayWait ? this.#watch.outside(() => this.#steps.holdShield()) : undefined
     this.#openShields += 1
     try {
       if (held !== undefined) await held
@@ -107,13 +127,14 @@ export class Sequencer {
 
   /** Waits for the operations that a nursery's block has left open. */
   async untilQuiet(): Promise<void> {
-    await Promise.all([this.#wait?.ended, this.#steps.ended, this.#queue])
+    for (const open of [this.#wait?.ended, this.#steps.ended, this.#queue]) await open
   }
 
   /** Takes the end of the function. After an error, it waits for shields and running steps. Any other open operation is a mistake. */
   async close(hasThrown: boolean): Promise<void> {
     if (hasThrown) await this.#untilCleanedUp()
-    else if (this.#awaitsStragglers()) await this.#steps.untilQuiet()
+    else if (this.#watch.mayHaveStragglers) await this.#steps.untilQuiet()
+    else if (this.#steps.answering !== undefined) await this.#steps.answering
     if (this.#isHalted) return await never()
     const open = this.#wait?.id ?? (hasThrown ? undefined : this.#openStep()) ?? this.blocks.at(-1)
     if (open !== undefined)
@@ -121,42 +142,79 @@ export class Sequencer {
         `the function has ${hasThrown ? 'thrown' : 'returned'} during ${describe(open, this.#site)}: await each operation and branch, also the losers of a race, and write await Promise.all(items.map(…)) instead of items.forEach(…)`,
       )
     if (this.#openShields > 0) return await this.misfit('the function has returned during a flow.shield: await that')
-    const [unthrown] = this.#steps.heldFailures
-    if (unthrown !== undefined && !hasThrown)
-      this.#effects.warn(`has returned without waiting for the step '${unthrown.code.name}', which has failed`)
     this.#halt()
     await this.#steps.ended
+    await afterMicrotasks()
+    const [unhandled] = this.#watch.findUnhandled()
+    if (unhandled === undefined) return
+    if (hasThrown) this.#effects.warn(`has another error: ${this.#describeUnhandled(unhandled.error)}`)
+    else await this.#refuseUnhandled(unhandled.error)
   }
 
   misfit(problem: string): Promise<never> {
     this.#halt()
-    return this.#effects.misfit(problem)
+    return this.#watch.outside(() => this.#effects.misfit(problem))
   }
 
-  /** One branch's error ends the function, while others may still be on their way to their own clean-up. */
+  /** One branch's error ends the function. The others get `Cancelled` from their next steps, and can clean up. */
   async #untilCleanedUp(): Promise<void> {
+    this.#steps.hasFunctionThrown = true
     do {
       await this.#shieldClosed.until(() => this.#openShields === 0)
-      if (this.#steps.mayHaveStragglers) await nextTurn()
+      if (this.#steps.group?.isUnderWay !== true) await this.#steps.untilQuiet()
     } while (this.#openShields > 0)
   }
 
-  /** Whether steps at the function's end may be left over from a failure, and so are no mistake. */
-  #awaitsStragglers(): boolean {
-    const { mayHaveStragglers, group, heldFailures } = this.#steps
-    // Without an open step, a held failure is one that the code has not waited for.
-    return mayHaveStragglers && (group !== undefined || heldFailures.length === 0)
+  /** The watch can miss a handler that the code adds while a step runs. So only a replay makes the run stuck. */
+  #refuseUnhandled(error: unknown): Promise<never> {
+    this.#halt()
+    if (this.#hasRunSteps) return this.#watch.outside(() => this.#effects.replay!())
+    return this.misfit(
+      `${this.#describeUnhandled(error)}: catch its error, or await it, as in await Promise.all(items.map(…)) instead of items.forEach(…)`,
+    )
+  }
+
+  #describeUnhandled(error: unknown): string {
+    const step = isObject(error) ? this.#failedSteps.get(error) : undefined
+    const place = showPlace(placeOfError(step?.code.site) ?? step?.ending!.place ?? placeOfError(error))
+    const what = step === undefined ? 'a branch' : `the step '${step.code.name}'`
+    return `nothing has awaited ${what}${place}, which has failed (${describeError(error)})`
+  }
+
+  /** Returns the branch to store with a step, if its number depends on timing. */
+  #checkNamesakes({ id }: StepOperation, { name }: StepCode, stored: Ending | undefined): string | undefined {
+    const { branch, maySwap, hasSwapped } = this.#namesakes.check(name, id, stored, this.#steps.group !== undefined)
+    if (maySwap !== true && hasSwapped !== true) return branch
+    const calls = `calls several steps ${describe(id, currentSite())} in an order that depends on timing`
+    if (hasSwapped === true)
+      void this.misfit(
+        `it ${calls}, and this replay would swap their results. For new runs, ${NAMESAKE_CURE}. For this one, 'greenroom runs retry' replays it again`,
+      )
+    else this.#effects.warn(`${calls}, so a replay could swap their results: ${NAMESAKE_CURE}`)
+    return branch
+  }
+
+  #runSteps(group: StepGroup): Promise<void> {
+    this.#hasRunSteps = this.#effects.replay !== undefined
+    return this.#watch.pauseFor(() => this.#effects.runSteps(group, this.blocks))
+  }
+
+  #perform(operation: Operation, blocks: readonly string[]): Promise<Ending> {
+    return this.#watch.pauseFor(() => this.#effects.perform(operation, blocks))
   }
 
   #halt(): void {
     this.#isHalted = true
     this.#steps.abandon()
+    this.#watch.stop()
   }
 
   #admits(operation: Operation, around: Surroundings): boolean {
     if (this.#isHalted) return false
+    const isNewWait = operation.type !== 'step' && !this.#replay.hasEnded(operation.id)
+    if (this.#steps.hasFunctionThrown && isNewWait && around.scopes[0] === RUN_SCOPE) return false
     const mistake = this.#findMistake(operation, around)
-    if (mistake !== undefined) void this.misfit(`${describe(operation.id, new Error('a mistake'))} ${mistake}`)
+    if (mistake !== undefined) void this.misfit(`${describe(operation.id, currentSite())} ${mistake}`)
     else if (operation.type !== 'step') this.#steps.releaseAll()
     return mistake === undefined
   }
@@ -181,11 +239,11 @@ export class Sequencer {
     const entry = this.#take(operation) ?? (this.#replay.isOver ? this.#skipReplacement(operation) : undefined)
     if (this.#isHalted) return await never()
     if (entry !== undefined) return entry
-    if (this.#replay.isOver) return await this.#effects.perform(operation, this.blocks)
+    if (this.#replay.isOver) return await this.#perform(operation, this.blocks)
     const added = this.#replay.added(type, id)
     if (added !== undefined) return added
     if (operation.type === 'start' && this.#replay.isReopened(operation.nursery))
-      return await this.#effects.perform({ ...operation, isRetried: true }, this.#replay.openNurseries)
+      return await this.#perform({ ...operation, isRetried: true }, this.#replay.openNurseries)
     return await this.misfit(this.#replay.describeMisfit(type, id))
   }
 
@@ -199,7 +257,14 @@ export class Sequencer {
     return added
   }
 
+  #noteAnswered(member: Member): void {
+    const { operation, ending } = member
+    if (isObject(ending!.error)) this.#failedSteps.set(ending!.error, member)
+    this.#effects.observer?.noteAnswered(operation, ending!)
+  }
+
   #answer(operation: Operation, ending: Ending): Ending {
+    this.#watch.noteAnswer()
     this.#effects.observer?.noteAnswered(operation, ending)
     return ending
   }

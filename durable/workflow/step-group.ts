@@ -1,7 +1,7 @@
 import { Condition } from '../../node/async/condition.ts'
 import type { Ending } from './journal.ts'
 import type { StepOperation } from './operation-types.ts'
-import type { GroupMark } from './run.ts'
+import { type GroupMark, RUN_SCOPE } from './run.ts'
 import type { StepCode } from './step.ts'
 
 /** One call of `flow.step`. */
@@ -13,6 +13,14 @@ export interface Member {
   ending: Ending | undefined
 }
 
+export function hasFailed({ ending }: Member): boolean {
+  return ending !== undefined && 'error' in ending
+}
+
+export function isShielded({ operation }: Member): boolean {
+  return operation.scopes[0] !== RUN_SCOPE
+}
+
 /** The steps that the code has called before any of them was answered. A step by itself is a group of one. */
 export class StepGroup {
   /** In the order of the calls. More can join until all have ended. */
@@ -21,8 +29,12 @@ export class StepGroup {
   readonly changed = new Condition()
   /** Set if the code will not use the results. No further attempt then begins. */
   isAbandoned = false
-  /** Set a turn of the event loop after it has begun to run. A step that joins then has waited for a timer or for I/O. */
+  /** Set once it has begun to run. */
   isUnderWay = false
+  /** Set if a race is open. Its steps are then answered in the order of their ends. */
+  isRace = false
+  /** Set if a shield waits for it, which release 0.6.0 would begin at once. */
+  holdsShield = false
   /** Set after a group of several. Its answers must then take a turn of the event loop, as they do in a replay. */
   followsBranches = false
   /** Both by `performance.now()`. */
@@ -33,7 +45,8 @@ export class StepGroup {
   get mark(): GroupMark | undefined {
     const { members } = this
     if (members.length === 1) return undefined
-    return [members[0]!.operation.id, members.length, Math.floor(this.#lastAt - this.#firstAt)]
+    const mark = [members[0]!.operation.id, members.length, Math.floor(this.#lastAt - this.#firstAt)] as const
+    return this.isRace ? [...mark, true] : mark
   }
 
   get hasEnded(): boolean {

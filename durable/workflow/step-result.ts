@@ -2,30 +2,21 @@
 // Its `extras` hold what getters gave, and the names of what is left out. They point into the data by shared references.
 import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { isError, isObject } from '../../node/errors/is-error.ts'
-import { mapErrors } from '../../rpc/codec/error-codec.ts'
 import { setOwn } from '../../rpc/codec/set-own.ts'
 import { isValueObject } from './is-client.ts'
-import {
-  Copier,
-  emptyLike,
-  type Extra,
-  isContainer,
-  isPlainData,
-  LIKE_CLIENT,
-  NO_ROOM,
-  partsOf,
-} from './result-copier.ts'
+import { Copier, type Extra, HIDDEN, isPlainData, LIKE_CLIENT, NO_ROOM, partsOf, UNREAD } from './result-copier.ts'
 import type { Outcome } from './run.ts'
 
 type Stored = Outcome & { extras?: Extra[] }
 
 /** For each restored object, the names of its getters that have values. */
-const getterNames = new WeakMap<object, readonly string[]>()
+export const getterNames = new WeakMap<object, readonly string[]>()
 /** For each restored model, its `toJSON`. */
 const jsonForms = new WeakMap<object, () => unknown>()
 /** For each restored object, the members that may be data, but cannot leave the run. */
-const losses = new WeakMap<object, { key: string; error: () => Error; isOld: boolean }[]>()
-let hasRestored = false
+export const losses = new WeakMap<object, { key: string; error: () => Error; isNeeded: boolean }[]>()
+/** For each restored error, the fields that its `toJSON` has left out. */
+export const hiddenNames = new WeakMap<object, readonly string[]>()
 
 /** Encodes the fullest form of an outcome that fits. @throws LimitExceeded if its data alone is too large */
 export function encodeOutcome(outcome: Outcome, encode: (stored: Stored) => Uint8Array): Uint8Array {
@@ -49,7 +40,6 @@ export function encodeOutcome(outcome: Outcome, encode: (stored: Stored) => Uint
 
 /** Puts the extras back on the decoded objects. No new one is enumerable, so a log, a spread or a call never meets one. */
 export function restoreExtras(extras: readonly Extra[], step: string, outcome: unknown): void {
-  hasRestored ||= extras.length > 0
   const oldClients = findOldClients(extras)
   for (const [kind, owners, keys, value] of extras) {
     const isOld = kind === 'getter' && oldClients.has(value)
@@ -59,8 +49,11 @@ export function restoreExtras(extras: readonly Extra[], step: string, outcome: u
         `the step '${step}' has not ${isOld ? 'passed on' : 'stored'} '${String(key)}', because ${why}: use it inside the step, and return the data that you need`,
       )
     }
-    if (isOld || (kind === 'lack' && (value === LIKE_CLIENT || value === NO_ROOM))) {
-      const lost = (keys.length > 0 ? keys : ['toJSON']).map((key) => ({ key, error: () => errorOf(key), isOld }))
+    const reason = kind === 'lack' ? value : undefined
+    const isNeeded = reason === LIKE_CLIENT || reason === NO_ROOM
+    if (reason === HIDDEN) addTo(hiddenNames, owners, keys)
+    else if (isOld || isNeeded || Object.values<unknown>(UNREAD).includes(reason)) {
+      const lost = (keys.length > 0 ? keys : ['toJSON']).map((key) => ({ key, error: () => errorOf(key), isNeeded }))
       addTo(losses, owners.length > 0 ? owners : [...partsOf(outcome)].filter((part) => !isError(part)), lost)
     } else if (kind === 'getter') addTo(getterNames, owners, keys)
     const list =
@@ -80,7 +73,7 @@ export function restoreExtras(extras: readonly Extra[], step: string, outcome: u
       }
       for (const owner of owners) {
         // A member of Array or of a registered error works as it is.
-        if (isLacking(kind) && key in owner) continue
+        if (isLacking(kind) && (key in owner || reason === HIDDEN)) continue
         // An error's field stays a field, because a log shows no getter's value.
         const isField = kind === 'getter' && Object.hasOwn(owner, key)
         Reflect.defineProperty(owner, key, isField ? { value } : { get, set, configurable: true })
@@ -94,52 +87,7 @@ function addTo<T>(lists: WeakMap<object, readonly T[]>, owners: object[], items:
   for (const owner of owners) lists.set(owner, lists.get(owner)?.concat(items) ?? items)
 }
 
-/**
- * Returns a value as it leaves its run. A restored object has its getters as fields. A restored model is replaced by its
- * JSON, except for a child or the next round, whose code expects its own fields and types.
- *
- * @throws InvalidArgument if it lacks data. An operator's view, an error and a replay of 0.6.0 must not fail, so they get
- * that error in place of the data.
- */
-export function toSend<T>(value: T, to: 'caller' | 'run' | 'operator' = 'caller'): T {
-  if (!hasRestored || !partsOf(value).some((part) => getterNames.has(part) || jsonForms.has(part) || losses.has(part)))
-    return value
-  const copies = new Map<object, [source: object, copy: object, mayThrow: boolean]>()
-  function copyOf(part: unknown, mayThrow: boolean): unknown {
-    if (!isContainer(part)) return part
-    if (copies.has(part)) return copies.get(part)![1]
-    const lostJson = to === 'run' ? undefined : losses.get(part)?.find(({ key }) => key === 'toJSON')
-    if (lostJson !== undefined) return throwIf(mayThrow, lostJson.error())
-    const source = to !== 'run' && jsonForms.has(part) ? jsonForms.get(part)!() : part
-    if (!isContainer(source)) return source
-    const copy = isError(source) ? (mapErrors(source, (error) => error) as Error) : emptyLike(source)
-    copies.set(part, [source, copy, mayThrow && !isError(source)])
-    return copy
-  }
-  const root = copyOf(value, to !== 'operator') as T
-  for (const [source, copy, mayThrow] of copies.values()) {
-    const inner = (part: unknown): unknown => copyOf(part, mayThrow)
-    if (copy instanceof Map) for (const [key, item] of source as typeof copy) copy.set(inner(key), inner(item))
-    if (copy instanceof Set) for (const item of source as typeof copy) copy.add(inner(item))
-    // An error has the fields that a call would send.
-    if (isError(copy))
-      for (const key of Object.getOwnPropertyNames(copy)) Reflect.set(copy, key, inner(Reflect.get(source, key)))
-    else for (const key of namesOf(source)) setOwn(copy, key, inner(Reflect.get(source, key)))
-    for (const { key, error, isOld } of losses.get(source) ?? []) {
-      // The workflow may have set or deleted the member.
-      const isLost = isError(copy) ? Object.hasOwn(copy, key) : Object.hasOwn(source, key) && !Object.hasOwn(copy, key)
-      if (isLost) setOwn(copy, key, throwIf(mayThrow && !isOld, error()))
-    }
-  }
-  return root
-}
-
-function throwIf(mayThrow: boolean, error: Error): Error {
-  if (mayThrow) throw error
-  return error
-}
-
-function namesOf(part: object): string[] {
+export function namesOf(part: object): string[] {
   return [...Object.keys(part), ...(getterNames.get(part) ?? [])]
 }
 

@@ -7,7 +7,7 @@ import { type OperationEntry, withExtras } from './journal.ts'
 import type { StepOperation, StepResult } from './operation-types.ts'
 import { mayBegin } from './operations.ts'
 import { type Run, waitsOf } from './run.ts'
-import type { Member, StepGroup } from './step-group.ts'
+import { hasFailed, type Member, type StepGroup } from './step-group.ts'
 import { StepAttempt, type StepCode, type StepContext } from './step.ts'
 
 /** The steps of one run that run at once. The others wait for their turn. @limit Workflows */
@@ -43,6 +43,7 @@ export interface RunnerHost extends Omit<StepContext, 'run' | 'group'> {
   readonly commit: (operations: readonly StepOperation[], spentRecords: readonly string[]) => Promise<void>
   /** Set in a test mesh. */
   readonly wrapStep: ((operation: StepOperation, code: StepCode) => StepCode) | undefined
+  readonly hasOrderMark: () => boolean
   readonly takeEntry: (id: string) => OperationEntry | undefined
 }
 
@@ -194,8 +195,15 @@ export class StepRunner {
   async #commitReports(): Promise<void> {
     const reports = this.#reports.splice(0, countForCommit(this.#reports))
     const isInGroup = this.#group.members.length > 1
-    const operations = reports.map(({ member, result }) => ({ ...member.operation, result, isInGroup }))
-    if (!isInGroup && !this.#group.followsBranches && this.#hold(reports[0]!, operations[0]!)) return
+    const operations: StepOperation[] = reports.map(({ member, result }) => ({
+      ...member.operation,
+      result,
+      isInGroup,
+    }))
+    if (!this.#host.hasOrderMark()) {
+      if (this.#needsOrderMark(reports)) operations[0] = { ...operations[0]!, addsOrderMark: true }
+      else if (!isInGroup && !this.#group.followsBranches && this.#hold(reports[0]!, operations[0]!)) return
+    }
     await this.#host.commit(
       operations,
       reports.flatMap(({ spentRecords = [] }) => spentRecords),
@@ -204,6 +212,14 @@ export class StepRunner {
       member.ending = this.#host.takeEntry(member.operation.id)
       if (member.ending === undefined) this.#waiting.push(member)
     }
+  }
+
+  /** Whether release 0.6.0 would go on differently after this group. */
+  #needsOrderMark(reports: readonly Report[]): boolean {
+    const { members, isRace, holdsShield } = this.#group
+    const isFailure = ({ member, result }: Report): boolean =>
+      result === undefined ? !mayBegin(this.#host.run(), member.operation) : 'entry' in result && result.hasFailed
+    return holdsShield || (members.length > 1 && (isRace || reports.some(isFailure) || members.some(hasFailed)))
   }
 
   /** Gives the code a success before its commit, decoded as in a replay. Returns false if it must be committed first. */

@@ -44,7 +44,9 @@ export interface StepCode extends StepRetry {
   /** Where the code has called it. */
   readonly site: Error | undefined
   /** The async context of the call, if it differs from that of its group. */
-  readonly context?: SavedContext
+  readonly context?: SavedContext | undefined
+  /** Set if its number depends on timing. */
+  readonly branch?: string | undefined
 }
 
 /** What an attempt needs of its driver. */
@@ -241,6 +243,7 @@ export class StepAttempt {
       id: this.operation.id,
       ...this.#groupField(),
       ...shieldField(this.operation.scopes),
+      ...(this.#code.branch !== undefined && { branch: this.#code.branch }),
       at: this.#since,
       ms: this.#context.now() - this.#since,
       ...(this.#number > 1 && { attempt: this.#number }),

@@ -2,128 +2,167 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { Cancelled } from '../../node/errors/errors.ts'
+import { currentBranch, showCallSite } from './call-site.ts'
+import { HeldShields } from './held-shields.ts'
 import type { Ending } from './journal.ts'
+import { afterMicrotasks, type PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
-import { type Member, StepGroup } from './step-group.ts'
+import { hasFailed, isShielded, type Member, StepGroup } from './step-group.ts'
 
 /** A replay waits this long for the rest of a stored group, and twice the time that its calls first took. @limit Internal */
 const GATHER_MS = 1_000
+/** After the function has thrown, so many waves of steps throw `Cancelled`. Later steps never settle. @limit Internal */
+// A branch may catch every error and go on for ever.
+const MAX_CANCELLED_WAVES = 10
 
 interface StepsHost {
   /** Resolves when the operations before a group have ended. */
   readonly untilFree: () => Promise<unknown>
   readonly run: (group: StepGroup) => Promise<void>
   readonly misfit: (problem: string) => Promise<never>
-  readonly warn: (text: string) => void
   readonly onEnding: (ending: Ending) => void
+  /** Called for all steps of a wave before the code gets any of their answers. */
+  readonly onAnswer: (member: Member) => void
   readonly skipReplacement: (operation: Member['operation']) => Ending | undefined
 }
 
 export class Steps {
-  /** The steps that have not been answered, except for held failures. */
+  /** The steps that the code has called since the last wave ended. */
   group: StepGroup | undefined
   /** Resolves when the last group is over. */
   ended: Promise<void> | undefined
-  /** Steps that have failed while other branches of the code go on with further steps. */
-  readonly heldFailures: Member[] = []
-  /** Set after a step of several has failed. `Promise.all` then rejects, while a limiter goes on with the rest of its queue. */
-  mayHaveStragglers = false
+  /** Set while the answers of a wave are given in several parts. */
+  answering: Promise<void> | undefined
+  /** Set when the function has thrown. Only the steps of shields then begin. */
+  hasFunctionThrown = false
   readonly #replay: Replay
+  readonly #watch: PromiseWatch
   readonly #host: StepsHost
+  /** Release 0.6.0 threw a failure only when no branch had a further step. Its stored waves still do. */
+  readonly #heldFailures: Member[] = []
+  #heldShields = new HeldShields()
   #gatherMs = GATHER_MS
-  /** Whether the last group had several steps. */
-  #hadBranches = false
-  /** Whether the code has got a failure since the last group began. */
-  #hasThrown = false
+  #lastWave = { hasBranches: false, hasFailure: false, isCancelled: false, isMarked: false }
+  /** Whether the running code has just got a failure, ahead of the rest of its wave. */
+  #isThrowing = false
+  /** Set from a failure that ends a join until one branch is left. Any shield may then be around running branches. */
+  #hasBrokenJoin = false
   #holdsShields = false
-  readonly #heldShields: (() => void)[] = []
+  #cancelledWaves = 0
   /** Counts the waits for a quiet turn, of which only the last acts. */
   #releases = 0
 
-  constructor(replay: Replay, host: StepsHost) {
+  constructor(replay: Replay, watch: PromiseWatch, host: StepsHost) {
     this.#replay = replay
+    this.#watch = watch
     this.#host = host
   }
 
   add(member: Member): void {
-    if (this.group === undefined) {
-      this.group = new StepGroup()
-      this.group.followsBranches = this.#hadBranches
-      this.ended = this.#complete(this.group)
-    }
-    if (this.group.isUnderWay) this.#warnOfNamesake(this.group, member)
-    this.group.add(member)
+    if (this.#cancelledWaves >= MAX_CANCELLED_WAVES && isCancellable(member)) return
+    const group = this.group ?? this.#openGroup()
+    group.add(member)
+    if (group.isUnderWay) void afterMicrotasks().then(() => this.#noteRace(group))
   }
 
   /**
    * Returns a promise if a shield must wait until the other branches have no further step. `Promise.all` can reject while
-   * they go on, and clean-up must come after their effects. After a cancel they have none.
+   * they go on, and clean-up must come after their effects.
    */
   holdShield(): Promise<void> | undefined {
-    if (!this.#holdsShields) return undefined
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#heldShields.push(resolve)
+    const { hasOpenJoin, followsJoin } = this.#watch
+    // A failed branch's own clean-up does not wait, or its failure could not stop the others.
+    if (this.#isThrowing && hasOpenJoin && !followsJoin && !this.#hasBrokenJoin) return undefined
+    if (!this.#holdsShields) {
+      if (this.group === undefined || !this.#wouldOvertake(this.group)) return undefined
+      this.group.holdsShield = true
+    }
+    const mayBeOuter = followsJoin && (this.#lastWave.isMarked || !this.#holdsShields)
+    const held = this.#heldShields.hold(mayBeOuter ? currentBranch().length : Infinity)
     void this.#releaseUnlessStepsFollow()
-    return promise
+    return held
   }
 
   /** Ends all holding, because the code has gone on to an operation that is no step. */
   releaseAll(): void {
     this.#holdsShields = false
-    this.#releaseShields()
-    this.#throwHeldFailures()
+    this.#hasBrokenJoin = false
+    while (this.#holdsAny) this.#releaseNext()
   }
 
   /** Waits until no branch has a further step. */
-  async untilQuiet(): Promise<void> {
-    do {
-      await this.ended
-      await nextTurn()
-    } while (this.group?.isAbandoned === false || this.#holdsAny)
+  untilQuiet(): Promise<void> {
+    return this.#watch.outside(async () => {
+      do {
+        await this.ended
+        await nextTurn()
+      } while (this.group?.isAbandoned === false || this.#holdsAny)
+    })
   }
 
-  /** Answers nothing any more, and begins no further attempt. */
+  /** Answers no further wave, and begins no further attempt. */
   abandon(): void {
     this.group?.abandon()
-    this.heldFailures.length = 0
-    this.#heldShields.length = 0
+    this.#heldFailures.length = 0
+    this.#heldShields = new HeldShields()
+  }
+
+  #openGroup(): StepGroup {
+    const group = new StepGroup()
+    group.followsBranches = this.#lastWave.hasBranches
+    this.group = group
+    this.ended = this.#watch.outside(() => this.#complete(group))
+    return group
+  }
+
+  /** Shields that begin side by side do not wait for each other. Neither does one that release 0.6.0 has begun at once. */
+  #wouldOvertake({ members, isUnderWay }: StepGroup): boolean {
+    if (isUnderWay) return true
+    const isOld = this.#replay.isBeforeOrderMark || members.some((one) => one.ending !== undefined && !isMarked(one))
+    return !isOld && (this.#watch.followsJoin || !members.every(isShielded))
   }
 
   async #complete(group: StepGroup): Promise<void> {
     await this.#host.untilFree()
-    if (this.#hasThrown) await this.#letFailureSpread(group)
+    if (!group.hasEnded || this.#lastWave.isMarked || group.members.some(isMarked)) await this.#letCodeGoOn(group)
     // Other branches get as far as they did while the steps ran. Changed code may ask for a new step before the stored ones.
-    if (group.hasEnded ? this.#hadBranches : this.#replay.blocksSteps) await nextTurn()
+    if (group.hasEnded ? this.#lastWave.hasBranches : this.#replay.blocksSteps) await nextTurn()
     if (!this.#replay.isGathered(group.members.length)) await this.#gather(group)
     this.#replay.closeGroup(group.members.length)
+    if (this.hasFunctionThrown) this.#cancel(group)
     if (this.#replay.replacements !== undefined && !this.#replay.blocksSteps)
       for (const member of group.members) member.ending ??= this.#host.skipReplacement(member.operation)
     if (!this.#replay.blocksSteps) while (!group.hasEnded && !group.isAbandoned) await this.#run(group)
     else if (!group.hasEnded && !group.isAbandoned) await this.#matchChanges(group)
-    if (!group.isAbandoned) this.#answer(group)
+    if (!group.isAbandoned) this.#endWave(group)
   }
 
-  /** A limiter calls its next steps while a failure is ending the function. They must not begin, or a retry could not place them. */
-  async #letFailureSpread(group: StepGroup): Promise<void> {
-    this.#hasThrown = false
-    if (group.hasEnded) return
-    await nextTurn()
-    // The function's end waits for a turn too.
-    await nextTurn()
+  /** Waits until each branch has called its next step or has thrown. No step may begin while a failure is ending the function. */
+  async #letCodeGoOn({ members }: StepGroup): Promise<void> {
+    await this.answering
+    await (this.#lastWave.hasFailure ? nextTurn() : afterMicrotasks())
+    // After a cancel, only the steps of shields have effects.
+    if (!this.#lastWave.isCancelled || !this.#lastWave.isMarked || members.some(isShielded)) return
+    this.#releaseNext()
+    await afterMicrotasks()
+  }
+
+  /** Lets the remaining branches run their clean-up. Nothing is stored, because each replay throws at the same point. */
+  #cancel({ members }: StepGroup): void {
+    const cancelled = members.filter(isCancellable)
+    const error = new Cancelled('its workflow', 'another branch has failed')
+    for (const member of cancelled) member.ending = { error }
+    if (cancelled.length > 0) this.#cancelledWaves += 1
   }
 
   async #run(group: StepGroup): Promise<void> {
-    setImmediate(() => {
-      group.isUnderWay = true
-    })
+    group.isUnderWay = true
+    this.#noteRace(group)
     await this.#host.run(group)
   }
 
-  #warnOfNamesake({ members }: StepGroup, { code: { name } }: Member): void {
-    if (!members.some(({ code }) => code.name === name)) return
-    this.#host.warn(
-      `calls several steps '${name}' in an order that depends on timing, so a replay could swap their results: give each its own name, or move the wait before it into the step`,
-    )
+  #noteRace(group: StepGroup): void {
+    group.isRace ||= this.#watch.isRacing
   }
 
   /** Waits until the code has asked for all steps of a stored group. Otherwise steps of one name could swap their results. */
@@ -141,50 +180,109 @@ export class Steps {
       await this.#host.misfit(this.#replay.describeMisfit('step', members[0]!.operation.id))
   }
 
-  /** Answers the successes now, and the failures once no branch has a further step. So no `catch` runs beside a step. */
-  #answer({ members }: StepGroup): void {
-    this.group = undefined
-    this.#hadBranches = members.length > 1
-    let hasSuccess = false
-    for (const member of members) {
-      const { ending } = member
-      if (ending === undefined) {
-        this.add(member)
-        continue
-      }
-      this.#host.onEnding(ending)
-      if ('error' in ending) this.heldFailures.push(member)
-      else member.answer(ending)
-      hasSuccess ||= !('error' in ending)
+  #endWave({ members }: StepGroup): void {
+    const wave = members.filter(({ ending }) => ending !== undefined)
+    const last = {
+      hasBranches: members.length > 1,
+      hasFailure: this.#heldFailures.length > 0 || wave.some(hasFailed),
+      isCancelled: [...this.#heldFailures, ...wave].some(({ ending }) => ending!.error instanceof Cancelled),
+      isMarked: this.#cancelledWaves > 0 || wave.some(isMarked),
     }
-    this.mayHaveStragglers ||= this.#hadBranches && this.heldFailures.length > 0
-    const isCancelled = this.heldFailures.some(({ ending }) => ending!.error instanceof Cancelled)
-    this.#holdsShields = !isCancelled && (this.#hadBranches || this.heldFailures.length > 0)
-    if (!hasSuccess) this.#throwHeldFailures()
+    const mayHaveOthers = last.hasBranches || last.hasFailure
+    this.group = undefined
+    this.#lastWave = last
+    this.#hasBrokenJoin &&= last.hasBranches
+    this.#watch.mayHaveStragglers ||= last.hasBranches && last.hasFailure
+    this.#holdsShields = last.isMarked ? mayHaveOthers || this.#holdsAny : mayHaveOthers && !last.isCancelled
+    for (const member of members) {
+      if (member.ending === undefined) this.add(member)
+      else this.#host.onEnding(member.ending)
+    }
+    if (last.isMarked) this.answering = this.#answerInParts([...this.#heldFailures.splice(0), ...wave])
+    else this.#answerUnmarked(wave)
     if (this.#holdsAny) void this.#releaseUnlessStepsFollow()
   }
 
-  get #holdsAny(): boolean {
-    return this.heldFailures.length + this.#heldShields.length > 0
+  /** Answers a race in the order of its ends, and any other wave with its failures first. The code acts on each part in turn. */
+  async #answerInParts(wave: readonly Member[]): Promise<void> {
+    for (const member of wave) this.#host.onAnswer(member)
+    if (wave.some(({ ending }) => ending!.group?.[3] === true)) await this.#answerRace(wave)
+    else {
+      for (const failure of wave.filter(hasFailed)) await this.#answerPart([failure])
+      await this.#answerPart(wave.filter((member) => !hasFailed(member)))
+    }
+    this.answering = undefined
   }
 
-  /** Shields go first, because a failure may lead to a `catch` around them. */
+  /** Refuses a race whose loser was ahead, and has lost only because its next step had to wait for this wave. */
+  async #answerRace(wave: readonly Member[]): Promise<void> {
+    const doubtful: (() => boolean)[] = []
+    let delayed: Member | undefined
+    for (const member of wave.toSorted((a, b) => (a.ending!.position ?? 0) - (b.ending!.position ?? 0))) {
+      const called = this.group?.members.length ?? 0
+      await this.#answerPart([member])
+      const { decidedRaces } = this.#watch
+      if (decidedRaces.length === 0) delayed ??= this.group?.members[called]
+      else if (delayed !== undefined) doubtful.push(...decidedRaces)
+    }
+    if (this.#watch.isRacing || !doubtful.some((hasDroppedLoser) => hasDroppedLoser())) return
+    const { name, site } = delayed!.code
+    await this.#host.misfit(
+      `'${name}'${showCallSite(site)} is a further step of a branch in Promise.race or Promise.any, and has had to wait for the winner: make each branch one step, or race children with flow.nursery(name, body, { first: true })`,
+    )
+  }
+
+  async #answerPart(part: readonly Member[]): Promise<void> {
+    if (part.length === 0) return
+    this.#isThrowing = hasFailed(part[0]!)
+    this.#watch.noteAnswer()
+    for (const { answer, ending } of part) answer(ending!)
+    await afterMicrotasks()
+    this.#hasBrokenJoin ||= this.#isThrowing && this.#watch.followsJoin
+    this.#isThrowing = false
+  }
+
+  /** Only release 0.6.0 leaves a wave unmarked that has both successes and failures. */
+  #answerUnmarked(wave: readonly Member[]): void {
+    const successes = wave.filter((member) => !hasFailed(member))
+    for (const member of wave.filter(hasFailed)) this.#heldFailures.push(member)
+    this.#answerAtOnce(successes.length > 0 ? successes : this.#heldFailures.splice(0))
+  }
+
+  #answerAtOnce(members: readonly Member[]): void {
+    this.#watch.noteAnswer()
+    for (const member of members) {
+      this.#host.onAnswer(member)
+      member.answer(member.ending!)
+    }
+  }
+
+  get #holdsAny(): boolean {
+    return this.#heldFailures.length + this.#heldShields.size > 0
+  }
+
   async #releaseUnlessStepsFollow(): Promise<void> {
     const turn = ++this.#releases
     while (this.#holdsAny) {
       await nextTurn()
       if (turn !== this.#releases || this.group !== undefined) return
-      if (this.#heldShields.length > 0) this.#releaseShields()
-      else this.#throwHeldFailures()
+      this.#releaseNext()
     }
   }
 
-  #releaseShields(): void {
-    for (const release of this.#heldShields.splice(0)) release()
+  /** Shields go first, because a failure may lead to a `catch` around them. */
+  #releaseNext(): void {
+    if (this.#heldShields.size === 0) return this.#answerAtOnce(this.#heldFailures.splice(0))
+    this.#watch.noteAnswer()
+    this.#heldShields.releaseNext()
   }
+}
 
-  #throwHeldFailures(): void {
-    this.#hasThrown ||= this.heldFailures.length > 0
-    for (const { answer, ending } of this.heldFailures.splice(0)) answer(ending!)
-  }
+/** Whether a step has ended after the journal's order mark. */
+function isMarked({ ending }: Member): boolean {
+  return ending?.position !== undefined
+}
+
+function isCancellable(member: Member): boolean {
+  return member.ending === undefined && !isShielded(member)
 }

@@ -1,9 +1,11 @@
 import { expect, test } from 'vitest'
+import { seeded } from '../../simulator/rng.ts'
 import { deadline } from '../../support/headroom.ts'
 import { whyNoPostgres } from '../../support/postgres.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { fixedSeeds } from '../../support/seeds.ts'
 import { treesInMesh, treesInProcesses } from './fault-laws.ts'
+import { compareWithPlainCode } from './plain-code.ts'
 
 const folder = useRuntimeDir()
 const options = { timeout: deadline(240_000) }
@@ -22,5 +24,13 @@ test.skipIf(whyNoPostgres()).each(fixedSeeds(1))(
   async (seed) => {
     const faults = ['a kill', 'a short freeze', 'a deploy', 'a crash of the store'] as const
     expect(await treesInProcesses(folder.path, { seed, faults, load: 'heavy' })).toEqual({})
+  },
+)
+
+test.each(fixedSeeds(1))(
+  'a failure that stops plain code stops a run within one wave, with seed %i',
+  options,
+  async (seed) => {
+    expect(await compareWithPlainCode(seeded(seed), 60)).toBeGreaterThan(10)
   },
 )

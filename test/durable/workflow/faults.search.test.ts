@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
+import { seeded } from '../../simulator/rng.ts'
 import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { searchSeeds } from '../../support/seeds.ts'
 import { treesInMesh, treesInProcesses, whyNotPlayable } from './fault-laws.ts'
+import { compareWithPlainCode } from './plain-code.ts'
 import { type Fault, FAULTS } from './tree-faults.ts'
 import type { Law } from './tree-laws.ts'
 
@@ -36,3 +38,11 @@ test.skipIf(whyNotPlayable(ALL_FAULTS)).each<[Fault, Law]>([
   const breaches = await treesInProcesses(folder.path, { seed: 1, faults: [fault], release: '0.5.0' })
   expect(Object.keys(breaches)).toContain(law)
 })
+
+test.each(searchSeeds(2))(
+  'a failure that stops plain code stops a run within one wave, with seed %i',
+  options,
+  async (seed) => {
+    expect(await compareWithPlainCode(seeded(seed), 500)).toBeGreaterThan(10)
+  },
+)

@@ -34,24 +34,6 @@ test('at most 100 steps run at once, and none settles until all have ended', asy
   expect([results, most, ended]).toEqual([[range(1_200), range(1_200)], 100, 1_200])
 })
 
-test('a catch runs only after the other branches have done all their steps', async () => {
-  const events: string[] = []
-  const results = await runAndReplay(async (flow) => {
-    const note = (text: string) => flow.step('note', () => delay(10).then(() => events.push(text)))
-    try {
-      await Promise.all([flow.step('fail', fail, ONCE), note('book').then(() => note('pay'))])
-    } catch (error) {
-      return [error instanceof RangeError, await note('undo')]
-    }
-    return []
-  })
-  expect([events, ...results]).toEqual([
-    ['book', 'pay', 'undo'],
-    [true, 3],
-    [true, 3],
-  ])
-})
-
 test('the steps that a limiter still begins after Promise.all has rejected are awaited, and are no mistake', async () => {
   let ran = 0
   const results = await runAndReplay(async (flow) => {
@@ -378,14 +360,3 @@ test.each([failAfter, moveOnAfter, shield])(
     ])
   },
 )
-
-test('steps of one name whose order depends on timing get a warning', async () => {
-  const held = gate()
-  const job = declare('job', (flow) =>
-    Promise.all([flow.step('s', () => held.pass()), held.untilArrived().then(() => flow.step('s', () => held.open()))]),
-  )
-  const { act, log } = await serve([job])
-  await act(() => job.get('1').start())
-  await act(() => job.get('1').result())
-  expect(log).toEqual([expect.stringMatching(/steps 's'.*swap.*its own name/)])
-})

@@ -11,6 +11,8 @@ type End = [run: WorkflowRun, state: object, steps: string[]]
 
 interface Kitchen {
   readonly folder: string
+  /** Release 0.6.0 leaves those of this build to newer replicas. */
+  readonly hasFailedGroups: boolean
   /** A connection to the store's database, if that is PostgreSQL. */
   readonly sql: pg.Client | undefined
 }
@@ -21,10 +23,13 @@ const REQUESTS = 8
 const done = (result: unknown): object => ({ status: 'done', result })
 const DELAYED = { status: 'waiting', waitingFor: { type: 'delay' } }
 
-const ENDS: End[] = [
-  [meals.get('group'), done(['a', 'b', 'c']), ['cook', 'cook', 'cook']],
+const ENDS_OF_FAILED_GROUPS: End[] = [
   [meals.get('settledGroup'), done(['RangeError: the gate is closed', 'b']), ['cook']],
   [meals.get('failedGroup'), done([true, 'cook']), ['cook', 'burn']],
+]
+
+const ENDS: End[] = [
+  [meals.get('group'), done(['a', 'b', 'c']), ['cook', 'cook', 'cook']],
   [meals.get('restarted'), done(['a', 'b', 'c']), ['round', 'round', 'round']],
   [tickets.get('tomorrow'), done(['new', 'kept']), ['serve new']],
   [tickets.get('stored'), done(['new']), ['serve new']],
@@ -45,14 +50,16 @@ const ENDS_OF_TRANSACTIONS: End[] = [
 ]
 
 /** Returns the states that must stay as they are until the test acts. */
-export async function leaveOpenWork({ folder, sql }: Kitchen): Promise<unknown> {
+export async function leaveOpenWork({ hasFailedGroups, folder, sql }: Kitchen): Promise<unknown> {
   await sql?.query('create table public.bills (meal text, writer text)')
   const first = await waitForActor('first')
-  await first.run(startWork)
+  await first.run(startWork, ['group', 'restarted', ...(hasFailedGroups ? ['settledGroup', 'failedGroup'] : [])])
   // A run shows its running step after a second, by when the others of its group are stored.
-  for (const plot of ['group', 'settledGroup']) await untilState(meals.get(plot), { runningStep: 'cook' })
-  await untilState(meals.get('group'), { lastStep: 'cook' })
-  await untilState(meals.get('failedGroup'), { status: 'failed' })
+  await untilState(meals.get('group'), { runningStep: 'cook', lastStep: 'cook' })
+  if (hasFailedGroups) {
+    await untilState(meals.get('settledGroup'), { runningStep: 'cook' })
+    await untilState(meals.get('failedGroup'), { status: 'failed' })
+  }
   await untilState(meals.get('restarted'), { shown: 1, runningStep: 'round' })
   await untilState(tickets.get('succeeded'), { runningStep: 'serve old' })
   await untilState(tickets.get('tomorrow'), DELAYED)
@@ -67,7 +74,7 @@ export async function leaveOpenWork({ folder, sql }: Kitchen): Promise<unknown> 
 }
 
 /** Expects all that `leaveOpenWork` and the client have left, lets it end, and checks the witness. */
-export async function expectWorkGoesOn({ folder, sql }: Kitchen, resting: unknown): Promise<void> {
+export async function expectWorkGoesOn({ hasFailedGroups, folder, sql }: Kitchen, resting: unknown): Promise<void> {
   await untilState(tickets.get('stored'), DELAYED)
   await tables.get('open').start('open')
   await untilState(tables.get('open'), { status: 'done' })
@@ -78,15 +85,15 @@ export async function expectWorkGoesOn({ folder, sql }: Kitchen, resting: unknow
 
   await tables.resume('closed')
   await dishes.resume()
-  await meals.get('failedGroup').retry()
+  if (hasFailedGroups) await meals.get('failedGroup').retry()
   await tickets.get('tomorrow').with({ replace: true }).start('new', 1)
   await tickets.get('stored').with({ replace: true }).start('new', 0)
-  const ends = sql === undefined ? ENDS : [...ENDS, ...ENDS_OF_TRANSACTIONS]
+  const ends = [...ENDS, ...(hasFailedGroups ? ENDS_OF_FAILED_GROUPS : []), ...(sql ? ENDS_OF_TRANSACTIONS : [])]
   for (const [one, state] of ends) await untilState(one, state)
 
   const events = readWitness(folder)
   expectEachStepOnce(events, ends)
-  expectOneIdForEachStep(events)
+  expectOneIdForEachStep(events, hasFailedGroups ? [{ key: 'settledGroup', step: 'burn' }] : [])
   await expectNotEarly(events)
   if (sql !== undefined) await expectTransactionsSettled(sql)
 }
@@ -105,20 +112,19 @@ function expectPaused(folder: string): void {
   expect(begun.filter(({ key }) => key !== 'open')).toEqual([])
 }
 
-/** Each run has finished exactly its steps, in order. The failure in a settled group was not tried again. */
+/** Each run has finished exactly its steps, in order. */
 function expectEachStepOnce(events: readonly StepEvent[], ends: readonly End[]): void {
   const stepsOf = (run: string, of: StepEvent['type']) =>
     events.filter(({ type, key }) => type === of && key === run).map(({ step }) => step)
   for (const [{ key }, , steps] of ends) expect(stepsOf(key, 'end'), `the steps of ${key}`).toEqual(steps)
-  expect(stepsOf('settledGroup', 'begin').filter((step) => step === 'burn')).toHaveLength(1)
 }
 
 /** An unfinished step has kept its idempotency key in the other build, and no two steps share one, even of two rounds. */
-function expectOneIdForEachStep(events: readonly StepEvent[]): void {
+function expectOneIdForEachStep(events: readonly StepEvent[], failures: object[]): void {
   const finished = events.filter(({ type }) => type === 'end').map(({ id }) => id)
   expect(new Set(finished).size).toBe(finished.length)
   const abandoned = events.filter(({ id }) => !finished.includes(id))
-  expect(abandoned).toMatchObject([{ key: 'settledGroup', step: 'burn' }])
+  expect(abandoned).toMatchObject(failures)
 }
 
 async function expectNotEarly(events: readonly StepEvent[]): Promise<void> {

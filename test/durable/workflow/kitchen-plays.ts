@@ -31,7 +31,7 @@ export function describeKitchenExports(builds: Builds): void {
     'groups, restarts, pauses, delayed starts, requests and once that %s has exported go on in this build',
     { timeout: INSTALL_MS },
     async (release, context) => {
-      await using kitchen = await newKitchen('PostgreSQL', builds, context)
+      await using kitchen = await newKitchen('PostgreSQL', release, builds, context)
       const { store } = kitchen
       await run(async () => {
         await using first = await builds.startReplica('first', release, store, FIXTURE)
@@ -54,7 +54,7 @@ function testHandOvers(release: Release, database: Database, builds: Builds): vo
     [release, database, database === 'SQLite' ? 'SIGTERM' : 'SIGKILL', THIS_BUILD],
     [THIS_BUILD, database, database === 'SQLite' ? 'SIGKILL' : 'SIGTERM', release],
   ] as const)('that %s has left in %s at %s go on in %s', async ([writer, , signal, reader], context) => {
-    await using kitchen = await newKitchen(database, builds, context)
+    await using kitchen = await newKitchen(database, writer, builds, context)
     const { store } = kitchen
     await run(async () => {
       await using first = await builds.startReplica('first', writer, store, FIXTURE)
@@ -72,7 +72,7 @@ function testSharing(release: Release, database: Database, builds: Builds): void
   const [newcomer, resident] =
     database === 'SQLite' ? ([release, THIS_BUILD] as const) : ([THIS_BUILD, release] as const)
   test(`go on in both builds when ${newcomer} joins ${resident} on ${database}`, async (context) => {
-    await using kitchen = await newKitchen(database, builds, context)
+    await using kitchen = await newKitchen(database, resident, builds, context)
     const { store } = kitchen
     await run(async () => {
       await using _first = await builds.startReplica('first', resident, store, FIXTURE)
@@ -86,12 +86,18 @@ function testSharing(release: Release, database: Database, builds: Builds): void
   })
 }
 
-async function newKitchen(database: Database, { folder, newStore }: Builds, context: TestContext) {
+async function newKitchen(database: Database, writer: Build, { folder, newStore }: Builds, context: TestContext) {
   vi.stubEnv('PG_DRIVER', fileURLToPath(import.meta.resolve('pg')))
   const store = await newStore(database, context)
   const sql = database === 'PostgreSQL' ? new pg.Client(store) : undefined
   await sql?.connect()
-  return { store, folder: folder.path, sql, [Symbol.asyncDispose]: async () => await sql?.end() }
+  return {
+    store,
+    folder: folder.path,
+    sql,
+    hasFailedGroups: writer !== THIS_BUILD,
+    [Symbol.asyncDispose]: async () => await sql?.end(),
+  }
 }
 
 async function runClient(build: Build, store: string, { startFixture }: Builds): Promise<void> {

@@ -11,6 +11,7 @@ import { describeDepotOn } from './depot-plays.ts'
 import { ballot } from './fixtures/ballot.ts'
 import { book } from './fixtures/book.ts'
 import { AT_ONCE, jobs, MESH, startJobs } from './fixtures/depot.ts'
+import { waves } from './fixtures/waves.ts'
 import { describeKitchenOn } from './kitchen-plays.ts'
 import { THIS_BUILD, useBuilds } from './released-builds.ts'
 import { range, until, withoutAudits } from './support.ts'
@@ -24,6 +25,48 @@ beforeEach(withoutAudits)
 // released.release.test.ts plays these on SQLite.
 describeDepotOn('PostgreSQL', builds)
 describeKitchenOn('PostgreSQL', builds)
+
+test(
+  'waves replay as 0.6.0 has stored them, and that release leaves those in a newer order to this build',
+  { timeout: INSTALL_MS },
+  async (context) => {
+    const store = await newStore('SQLite', context)
+    const fixture = new URL('fixtures/waves.ts', import.meta.url)
+    const plots = ['failure', 'shield', 'race'] as const
+    const untilAsking = (key: string) =>
+      expect
+        .poll(() => waves.get(key).read(), patiently)
+        .toMatchObject({ status: 'waiting', waitingFor: { name: 'again' } })
+    const handOver = async () => {
+      await using old = await startReplica('old', '0.6.0', store, fixture)
+      for (const plot of [...plots, 'amount'] as const)
+        await waves
+          .get(plot)
+          .start(plot)
+          .then(() => untilAsking(plot))
+      await old.stop('SIGTERM')
+
+      await using first = await startReplica('first', THIS_BUILD, store, fixture)
+      await waves.get('amount').signal('again', false)
+      expect((await until(waves.get('amount'), 'done')).result).toEqual([5])
+      for (const plot of plots)
+        await waves
+          .get(plot)
+          .signal('again', true)
+          .then(() => untilAsking(plot))
+      await first.stop('SIGTERM')
+
+      await using _back = await startReplica('back', '0.6.0', store, fixture)
+      for (const plot of plots) await waves.get(plot).signal('again', false)
+      for (const plot of plots) expect((await until(waves.get(plot), 'stuck')).problem).toMatch(/0\.7\.0.*upgrade/)
+
+      await using _second = await startReplica('second', THIS_BUILD, store, fixture)
+      const ends = await Promise.all(plots.map((plot) => until(waves.get(plot), 'done', 60_000)))
+      expect(ends.map(({ result }) => String(result))).toEqual(['fallback,b,fallback,b', 'a,b,c,a,b,c', 'slow,quick'])
+    }
+    await run(handOver, { mesh: 'waves' })
+  },
+)
 
 test(
   'a replica of 0.5.0 leaves the runs that it would misread to newer ones',

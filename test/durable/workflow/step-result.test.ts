@@ -7,7 +7,8 @@ import { expect, test } from 'vitest'
 import { encodeValue, type OperationEntry } from '../../../durable/workflow/journal.ts'
 import { decodeWithoutClients } from '../../../durable/workflow/old-clients.ts'
 import type { Outcome } from '../../../durable/workflow/run.ts'
-import { encodeOutcome, restoreExtras, toSend } from '../../../durable/workflow/step-result.ts'
+import { encodeOutcome, restoreExtras } from '../../../durable/workflow/step-result.ts'
+import { checkWhole, toSend } from '../../../durable/workflow/to-send.ts'
 import { InvalidArgument, LimitExceeded, registerError } from '../../../index.ts'
 import { sourceOf } from '../../../node/errors/error-source.ts'
 import { copyValue, decode } from '../../../rpc/codec/codec.ts'
@@ -362,6 +363,79 @@ test('a run fails with the cure if its result lacks data', async () => {
 test("a child and the next round get a model's own fields, and not its JSON", () => {
   const booking = Object.assign(Object.create({ toJSON: () => ({ at: 'text' }) }) as object, { at: new Date(0) })
   expect([toSend(stored(booking), 'run'), toSend(stored(booking))]).toEqual([{ at: new Date(0) }, { at: 'text' }])
+})
+
+class Decimal {
+  digits = [1, 50]
+  toString() {
+    return this.digits.join('.')
+  }
+}
+
+test.each<[string, () => unknown]>([
+  ['a text', () => new Decimal()],
+  ['a text as JSON', () => Object.assign(Object.create({ toJSON: () => '1.50' }) as object, { cents: 150 })],
+  ['private fields', () => new Box(1)],
+])('another run cannot get an object that stands for %s', (_, make) => {
+  for (const total of [make(), stored(make())])
+    expect(() => checkWhole([1, { lines: [{ total }] }], 'it')).toThrow(/args\[1\]\.lines\[0\]\.total .*String/)
+  for (const holder of [new Map([[make(), 1]]), stored(Object.create({ total: make() }) as object)])
+    expect(() => checkWhole([holder], 'it')).toThrow(InvalidArgument)
+})
+
+test('another run can get models, dates, bytes, URLs and errors', () => {
+  const args = [new User(), new Cart(), new Date(), Buffer.of(1), new URL('file:///a'), new Error('no'), { valueOf: 1 }]
+  expect(() => checkWhole([...args, ...stored(args), {}, null], 'it')).not.toThrow()
+})
+
+test.each(['child', 'restart'])('a run fails before its %s gets a Decimal', async (key) => {
+  const got: unknown[] = []
+  const echo = declare('echo', (_flow, total: Decimal) => got.push(total))
+  const job = declare('job', async (flow, given?: Decimal) => {
+    if (given !== undefined) return got.push(given)
+    const total = await flow.step('ask', () => new Decimal())
+    return await (key === 'child' ? flow.call('echo', echo, total) : flow.restart(total))
+  })
+  const { act } = await serve([job, echo])
+  await act(() => job.get(key).start())
+  await expect(act(() => job.get(key).result())).rejects.toThrow(/args\[0\] .*String/)
+  expect(got).toEqual([])
+})
+
+test('a model leaves as its JSON also if no step has returned it, or if it is a list', () => {
+  class Names extends Array<{ name: string; hash: string }> {
+    toJSON() {
+      return Array.from(this, ({ name }) => name)
+    }
+  }
+  const names = Names.of({ name: 'ada', hash: 'hunter2' })
+  expect(sent([new User(), names, stored(names)])).toEqual([{ name: 'ada' }, ['ada'], ['ada']])
+})
+
+test("a user does not get the fields that an error's toJSON hides, and other callers do", () => {
+  class Denied extends Error {
+    code = 'DENIED'
+    reason = 'late'
+    line = 'hunter2'
+    toJSON() {
+      return { error: { reason: this.reason }, from: 'a setting' }
+    }
+  }
+  expect(encoded({ error: new Denied('no') }).includes('a setting')).toBe(false)
+  for (const error of [new Denied('no'), stored(new Denied('no'))]) {
+    expect(Object.values(toSend(error, 'user'))).toEqual(['DENIED', 'late'])
+    expect([toSend(error, 'user').message, sent(error).line]).toEqual(['no', 'hunter2'])
+  }
+})
+
+test("a caller gets an error's response, and an error in place of each part that was not read", () => {
+  expect(sent(stored(errorWith({ response: { status: 402, fail } })))).toHaveProperty('response', { status: 402 })
+  const { response, events, answer } = sent(
+    stored({ response: new Response('text'), events: new EventEmitter().on('end', fail), answer: new Answer() }),
+  )
+  const parts = [response.body, response.headers, events, answer.later, answer.next.next.next.text]
+  expect([response.status, ...parts]).toEqual([200, ...parts.map(() => expect.any(InvalidArgument))])
+  expect(() => checkWhole([stored(new Response('text'))], 'it')).toThrow(InvalidArgument)
 })
 
 test('a model whose getters are too large to store still leaves as its JSON', () => {

@@ -1,0 +1,249 @@
+// Observes the promises of a workflow's code, to find races and rejections that nobody handles. A step cannot see either
+// from inside an async function. The hooks only observe, and are off while every run waits for an operation.
+import { nextTick } from 'node:process'
+import { promiseHooks } from 'node:v8'
+import { isError } from '../../node/errors/is-error.ts'
+import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { callingBuiltIn } from './call-site.ts'
+
+/**
+ * `all`, `race` and `custom` are joins, which may wait for several branches. Libraries construct custom ones. A relay awaits
+ * other promises without a call of the hooks. An operation is what `flow` returns.
+ */
+type Role = 'all' | 'race' | 'custom' | 'relay' | 'operation' | 'plain'
+
+/** By the built-in function that creates a promise. */
+const ROLES = new Map<string | null | undefined, Role>([
+  ['all', 'all'],
+  ['allSettled', 'all'],
+  ['race', 'race'],
+  ['any', 'race'],
+  ['Promise', 'custom'],
+  ['withResolvers', 'custom'],
+  ['fromAsync', 'relay'],
+  ['disposeAsync', 'relay'],
+])
+
+interface Watched {
+  readonly promise: Promise<unknown>
+  readonly watch: PromiseWatch
+  readonly role: Role
+  /** The promise that it handles. */
+  parent: Watched | undefined
+  /** Set for `all` and `race`. */
+  readonly inputs: Watched[] | undefined
+  handlers: number
+  /** Counts settlements. It is 0 while the promise is pending. */
+  settledAt: number
+}
+
+const watched = new WeakMap<object, Watched>()
+/** By the scope of each function whose code may be running. */
+const active = new Map<CancelScope, PromiseWatch>()
+let settlements = 0
+let stopHooks: (() => void) | undefined
+/** Set while the promises that are created are not the workflow's own. */
+let isIgnoring = false
+
+export class PromiseWatch {
+  /** Whether the running code has waited for a timer or for I/O since it last got an answer. */
+  isLate = false
+  /** Set if branches may be going on after a failure has ended their `Promise.all`. Their steps are then no mistake. */
+  mayHaveStragglers = false
+  /** The joins that have settled since the last answer. */
+  #ended: Watched[] = []
+  readonly #outerScope = currentScope()
+  readonly #joins = new Set<Watched>()
+  readonly #rejections = new Map<Watched, unknown>()
+  /** For each error, when a relay has last passed it on. */
+  readonly #relayed = new Map<unknown, number>()
+  #scope: CancelScope | undefined
+  #stopAtCancel: (() => void) | undefined
+  #created: Watched[] = []
+  #lastJoin: Watched | undefined
+  #effects = 0
+  #hasTick = false
+
+  get hasOpenJoin(): boolean {
+    return this.#joins.size > 0
+  }
+
+  get isRacing(): boolean {
+    return this.#joins.values().some(({ role }) => role === 'race')
+  }
+
+  /** Whether a join has settled since the last answer. The running code may then be around the other branches. */
+  get followsJoin(): boolean {
+    return this.#ended.length > 0
+  }
+
+  /** For each race that the last answer has decided, a test of whether it has a pending loser that nothing else awaits. */
+  get decidedRaces(): (() => boolean)[] {
+    const races = this.#ended.filter(({ role }) => role === 'race')
+    return races.map((race) => () => race.inputs!.some(({ settledAt, handlers }) => settledAt === 0 && handlers === 1))
+  }
+
+  /** Watches the code in the current scope. */
+  start(): void {
+    this.#scope = currentScope()
+    this.noteAnswer()
+  }
+
+  stop(): void {
+    this.#effects = Infinity
+    this.#scheduleTick()
+  }
+
+  /** Call it before the code gets the result of an operation. */
+  noteAnswer(): void {
+    this.#catchRejections()
+    this.#ended = []
+    this.isLate = false
+    this.#activate()
+  }
+
+  /** Watches the promise that the code gets for an operation. */
+  adopt<T>(promise: Promise<T>): Promise<T> {
+    this.#activate()
+    if (!watched.has(promise)) this.#add(promise, undefined, 'operation')
+    return promise
+  }
+
+  /** Runs greenroom's own work unwatched. */
+  outside<T>(work: () => T): T {
+    return this.#outerScope.run(work)
+  }
+
+  /** Runs an effect, which never rejects. Code that a timer wakes meanwhile is not watched until it calls an operation. */
+  pauseFor<T>(effect: () => Promise<T>): Promise<T> {
+    this.#effects += 1
+    this.#scheduleTick()
+    return this.outside(async () => {
+      const result = await effect()
+      this.#effects -= 1
+      return result
+    })
+  }
+
+  /** The rejections that have no handler, apart from cancels. */
+  findUnhandled(): { readonly error: unknown; readonly isOperation: boolean }[] {
+    for (const [one, error] of this.#rejections)
+      if (one.handlers > 0 || one.settledAt < (this.#relayed.get(error) ?? 0)) this.#rejections.delete(one)
+    return Array.from(this.#rejections, ([{ role }, error]) => ({ error, isOperation: role === 'operation' }))
+  }
+
+  static #onInit(this: void, promise: Promise<unknown>, handled: Promise<unknown> | undefined): void {
+    if (isIgnoring) return
+    const parent = handled && watched.get(handled)
+    if (parent !== undefined) parent.handlers += 1
+    const scope = currentScope()
+      .lineage()
+      .find((one) => active.has(one))
+    // The `then` of a subclass can run any code.
+    if (scope === undefined || Object.getPrototypeOf(promise) !== Promise.prototype) return
+    const role = handled === undefined ? roleOf(callingBuiltIn(PromiseWatch.#onInit)) : 'plain'
+    active.get(scope)!.#add(promise, parent, role)
+  }
+
+  static #onSettled(this: void, promise: Promise<unknown>): void {
+    const one = watched.get(promise)
+    if (one === undefined) return
+    one.settledAt = ++settlements
+    // For `await value`, V8 wraps the value in a child of the function's own promise. That child is no handler.
+    if (one.parent?.settledAt === 0 && one === one.watch.#created.at(-1)) one.parent.handlers -= 1
+    one.parent = undefined
+    if (one.role === 'all' && one.inputs!.some(({ settledAt }) => settledAt === 0)) one.watch.mayHaveStragglers = true
+    if (one.watch.#joins.delete(one)) one.watch.#ended.push(one)
+  }
+
+  #add(promise: Promise<unknown>, parent: Watched | undefined, role: Role): void {
+    const inputs = role === 'all' || role === 'race' ? [] : undefined
+    const one: Watched = { promise, watch: this, role, parent, inputs, handlers: 0, settledAt: 0 }
+    watched.set(promise, one)
+    this.#created.push(one)
+    if (inputs !== undefined || role === 'custom') this.#joins.add(one)
+    // Such a join handles its inputs right after its creation.
+    if (parent === undefined || parent === this.#lastJoin) this.#lastJoin = inputs && one
+    else this.#lastJoin?.inputs!.push(parent)
+    this.#scheduleTick()
+  }
+
+  #activate(): void {
+    this.#stopAtCancel ??= this.#outerScope.onCancel(() => this.stop())
+    active.set(this.#scope!, this)
+    stopHooks ??= promiseHooks.createHook({
+      init: PromiseWatch.#onInit,
+      settled: PromiseWatch.#onSettled,
+    }) as () => void
+    this.#scheduleTick()
+  }
+
+  #deactivate(): void {
+    this.#stopAtCancel?.()
+    this.#stopAtCancel = undefined
+    active.delete(this.#scope!)
+    if (active.size > 0) return
+    stopHooks?.()
+    stopHooks = undefined
+  }
+
+  /** The tick comes after the code's microtasks, and before Node reports unhandled rejections. */
+  #scheduleTick(): void {
+    if (this.#hasTick) return
+    this.#hasTick = true
+    nextTick(() => {
+      this.#hasTick = false
+      this.isLate = true
+      this.#catchRejections()
+      if (this.#effects > 0) this.#deactivate()
+    })
+  }
+
+  /**
+   * Gives a handler to each new promise that has none, because its rejection would end the process. A relay gets one too, and so
+   * does a join that a timer may settle while the hooks are off. A second handler on the others would end async stack traces.
+   */
+  #catchRejections(): void {
+    for (const one of this.#created.splice(0)) {
+      if (one.handlers > 0 && one.role !== 'race' && one.role !== 'custom' && one.role !== 'relay') continue
+      const onSettled = (): void => {
+        if (one.settledAt === 0) PromiseWatch.#onSettled(one.promise)
+      }
+      const onRejected = (error: unknown): void => {
+        onSettled()
+        if (one.role === 'relay') this.#noteRelayed(error, one.settledAt)
+        if (one.handlers === 0 && !isAnyCancellationError(error)) this.#rejections.set(one, error)
+      }
+      void unwatched(() => one.promise.then(onSettled, onRejected))
+    }
+  }
+
+  #noteRelayed(error: unknown, at: number): void {
+    this.#relayed.set(error, Math.max(at, this.#relayed.get(error) ?? 0))
+    if (isError(error) && 'suppressed' in error && 'error' in error)
+      for (const part of [error.error, error.suppressed]) this.#noteRelayed(part, at)
+  }
+}
+
+function roleOf(creator: NodeJS.CallSite | undefined): Role {
+  // This serves `for await` over a list of promises.
+  if (creator?.getTypeName() === 'Async-from-Sync Iterator') return 'relay'
+  return ROLES.get(creator?.getFunctionName()) ?? 'plain'
+}
+
+/** Resolves when no microtask is left, before any timer or I/O. Call it from a microtask. */
+export function afterMicrotasks(): Promise<void> {
+  return unwatched(() => new Promise((resolve) => nextTick(resolve)))
+}
+
+/** Hides the promises and handlers that a function creates before it returns. */
+export function unwatched<T>(work: () => T): T {
+  const before = isIgnoring
+  isIgnoring = true
+  try {
+    return work()
+  } finally {
+    isIgnoring = before
+  }
+}

@@ -1,0 +1,256 @@
+// How the steps of a group settle: failures, shields, races, unawaited steps and steps of one name.
+// oxlint-disable typescript/no-misused-promises, typescript/await-thenable
+import { setTimeout as delay } from 'node:timers/promises'
+import { describe, expect, test } from 'vitest'
+import type { Flow } from '../../../index.ts'
+import { DAY, declare, gate, range, runAndReplay, serve, until } from './support.ts'
+
+const ONCE = { attempts: 1 }
+const fail = () => Promise.reject(new RangeError('no'))
+const child = declare('child', () => 1)
+
+type Do = (name: string) => Promise<string>
+type Program = (step: Do, flow: Flow) => Promise<unknown>
+
+/** Steps that note their ends. One with a capital name fails, and one whose name has `slow` ends after another step. */
+function witness() {
+  const ran: string[] = []
+  const first = gate()
+  const work = async (name: string) => {
+    if (/slow/i.test(name)) await first.pass().then(() => delay(5))
+    ran.push(name)
+    first.open()
+    return name < 'a' ? await fail() : name
+  }
+  const play = (program: Program) => (flow: Flow) => program((name) => flow.step(name, () => work(name), ONCE), flow)
+  return { ran, play }
+}
+
+async function endOf(fn: (flow: Flow) => unknown, status: 'done' | 'failed' | 'stuck') {
+  const job = declare('job', fn)
+  const { act, log } = await serve([job])
+  await act(() => job.get('1').start())
+  return { ...(await act(() => until(job.get('1'), status))), log }
+}
+
+/** Hides a step from its caller behind some async functions. */
+async function nested<T>(depth: number, call: () => Promise<T>): Promise<T> {
+  await Promise.resolve()
+  return await (depth === 0 ? call() : nested(depth - 1, call))
+}
+
+describe('a failure', () => {
+  test("reaches the code before its wave's successes, however deep it is", async () => {
+    const results = await runAndReplay(
+      witness().play(async (step) => {
+        const seen: string[] = []
+        const note = (value: unknown) => seen.push(String(value))
+        await Promise.all([step('a').then(note), nested(20, () => step('Slow')).catch(note), step('b').then(note)])
+        return seen.join()
+      }),
+    )
+    expect(results).toEqual(['RangeError: no,a,b', 'RangeError: no,a,b'])
+  })
+
+  test.each<[string, (step: Do) => Promise<unknown>]>([
+    ['a step', (step) => step('Check')],
+    ['plain code', (step) => nested(20, () => step('check').then(fail))],
+  ])('of %s that ends the function begins no further step, but lets the other branches clean up', async (_, check) => {
+    const { ran, play } = witness()
+    const program: Program = async (step, flow) => {
+      const ship = async () => {
+        await step('lock')
+        await step('ship').finally(() => flow.shield(() => step('unlock')))
+      }
+      const endless = async () => {
+        for (;;) await step('poll').catch(() => {})
+      }
+      await Promise.all([ship(), endless(), check(step)])
+    }
+    expect((await endOf(play(program), 'failed')).error).toBeInstanceOf(RangeError)
+    expect(ran.join().toLowerCase()).toBe('lock,poll,check,unlock')
+  })
+
+  test("lets its catch start children after the other branches' steps", async () => {
+    const program: Program = (step, flow) =>
+      flow.nursery('all', (nursery) =>
+        Promise.all([step('A'), step('b').then(() => step('c'))]).catch(async () => {
+          for (const name of 'xy') await nursery.start(name, child)
+        }),
+      )
+    expect(await runAndReplay(witness().play(program), [child])).toEqual(range(2).map(() => ({ x: 1, y: 1 })))
+  })
+})
+
+describe('a shield', () => {
+  const twoSteps = (step: Do) => step('a').then(() => step('b'))
+
+  test.each<[string, Program]>([
+    ['a branch throws before its first step', (step) => Promise.all([twoSteps(step), fail()])],
+    ['the code throws at once', async (step) => await Promise.all([twoSteps(step), JSON.parse('')])],
+    ['those are in a shield too', (step, flow) => Promise.all([flow.shield(() => twoSteps(step)), fail()])],
+  ])('waits for the steps of the other branches if %s', async (_, body) => {
+    const { ran, play } = witness()
+    await runAndReplay(play((step, flow) => body(step, flow).catch(() => flow.shield(() => step('undo')))))
+    expect(ran).toEqual(['a', 'b', 'undo'])
+  })
+
+  test('waits for a running step that has lost to a timer', async () => {
+    const [held, ran] = [gate(), [] as string[]]
+    await endOf(async (flow) => {
+      const book = flow.step('book', () => held.pass().then(() => ran.push('book')))
+      await Promise.race([book, held.untilArrived()])
+      void delay(50).then(held.open)
+      await flow.shield(() => flow.step('undo', () => ran.push('undo')))
+    }, 'done')
+    expect(ran).toEqual(['book', 'undo'])
+  })
+
+  test('runs together with those that begin beside it', async () => {
+    const { ran, play } = witness()
+    await runAndReplay(play((step, flow) => Promise.all(['slow', 'a'].map((name) => flow.shield(() => step(name))))))
+    expect(ran).toEqual(['a', 'slow'])
+  })
+})
+
+describe('a race', () => {
+  test.each<[string, Program, string]>([
+    ['Promise.race', (step) => Promise.race([step('slow'), step('quick')]), 'quick'],
+    ['Promise.any', (step) => Promise.any([step('slow'), step('Quick'), step('quick')]), 'quick'],
+    ['wrapped steps', (step) => Promise.race([nested(1, () => step('slow')), nested(9, () => step('quick'))]), 'quick'],
+    ['a loser that fails', (step) => Promise.race([nested(1, () => step('Slow')), step('quick')]), 'quick'],
+    ['a winner that fails', (step) => Promise.race([step('slow'), step('Quick')]).catch(String), 'RangeError: no'],
+    ['an iterator', (step) => Promise.race(['slow', 'quick'].values().map(step)), 'quick'],
+  ])('with %s gives the step that ended first, also in a replay', async (_, program, winner) => {
+    expect(await runAndReplay(witness().play(program))).toEqual([winner, winner])
+  })
+
+  test("is stuck, before any further effect, if a branch's second step has had to wait for the winner", async () => {
+    const { ran, play } = witness()
+    const program: Program = (step) =>
+      Promise.race([step('authorize').then(() => step('capture')), step('slow')]).then(() => step('report'))
+    const { problem } = await endOf(play(program), 'stuck')
+    expect(problem).toMatch(/'capture' \(waves\.test\.ts\S*:\d+\).*first: true/)
+    expect(ran).toEqual(['authorize', 'slow'])
+  })
+
+  test('that only limits how many uneven tasks run keeps their results apart', async () => {
+    const results = await runAndReplay(async (flow) => {
+      const task = (i: number) => Array.fromAsync(range(1 + (i % 3)), () => flow.step('s', () => delay((7 * i) % 5, i)))
+      const running = new Set<Promise<unknown>>()
+      const done: number[][] = []
+      for (const i of range(10)) {
+        const one: Promise<unknown> = task(i).then((values) => {
+          running.delete(one)
+          done[i] = values
+        })
+        if (running.add(one).size === 3) await Promise.race(running)
+      }
+      await Promise.all(running)
+      return done.flat().join('')
+    })
+    expect(results).toEqual(['0112223445556778889', '0112223445556778889'])
+  })
+})
+
+describe('a failure that nothing awaits', () => {
+  const forget = (step: Do) => void nested(0, () => step('Pay'))
+
+  // Vitest fails the file on any unhandled rejection, as a server's own listener would end its process.
+  test.each<[string, (step: Do) => void, (flow: Flow) => unknown]>([
+    ['a return', forget, () => {}],
+    ['a sleep', forget, (flow) => flow.sleep('rest', DAY)],
+    ['a restart', forget, (flow) => flow.restart()],
+    ['a return, without a function around the step', (step) => void step('Pay'), () => {}],
+    ['a return, after Array.fromAsync', (step) => void nested(0, () => Array.fromAsync(['Pay'], step)), () => {}],
+    ['a return, after a finally', (step) => void step('Pay').finally(() => step('log')), () => {}],
+    [
+      'a return, after an await of a value',
+      (step) => void (async () => await step(await ('Pay' as never)))(),
+      () => {},
+    ],
+  ])('makes the run stuck at %s', async (_, begin, then) => {
+    const program: Program = async (step, flow) => {
+      begin(step)
+      await step('mark')
+      return await then(flow)
+    }
+    const { problem } = await endOf(witness().play(program), 'stuck')
+    expect(problem).toMatch(/'Pay' \(waves\.test\.ts\S*:\d+\).*RangeError.*forEach/)
+  })
+
+  test.each<[string, (step: Do) => Promise<unknown>]>([
+    ['Array.fromAsync', (step) => Array.fromAsync(['a', 'Pay'], step)],
+    [
+      'for await',
+      async (step) => {
+        for await (const name of ['a', 'Pay'].map(step)) expect(name).toBe('a')
+      },
+    ],
+    [
+      'a stack of disposals',
+      (step) => {
+        const stack = new AsyncDisposableStack()
+        for (const name of ['Pay', 'Refund']) stack.defer(() => step(name).then(() => {}))
+        return stack.disposeAsync()
+      },
+    ],
+  ])('is none if %s passes it to a catch', async (_, body) => {
+    const program: Program = (step) => body(step).catch(() => 'caught')
+    expect((await endOf(witness().play(program), 'done')).result).toBe('caught')
+  })
+
+  test('is none if the code awaits it later, even while a step runs', async () => {
+    const held = gate()
+    const { result, log } = await endOf(async (flow) => {
+      const early = nested(0, () => flow.step('a', fail, ONCE))
+      await flow.step('b', () => {})
+      const running = flow.step('c', () => held.pass())
+      await held.untilArrived()
+      const all = Promise.allSettled([early, running])
+      held.open()
+      return (await all).map(({ status }) => status)
+    }, 'done')
+    expect([result, log]).toEqual([['rejected', 'fulfilled'], []])
+  })
+})
+
+describe('quick steps of one name', () => {
+  async function replayWith(name: (i: number) => string, secondOrder: number[], status: 'done' | 'stuck') {
+    const orders = [range(3), secondOrder]
+    const job = declare('job', async (flow) => {
+      const order = orders.shift() ?? secondOrder
+      const save = async (i: number) => {
+        await delay(1 + 60 * order[i]!)
+        return await flow.step(name(i), () => i)
+      }
+      const saved = await Promise.all(range(3).map(save))
+      await flow.sleep('rest', 1)
+      return saved
+    })
+    const { act, log } = await serve([job], { replay: true })
+    await act(() => job.get('1').start())
+    return { ...(await act(() => until(job.get('1'), status))), log }
+  }
+
+  test('get a warning if timers decide their order', async () => {
+    const { result, log } = await replayWith(() => 's', range(3), 'done')
+    expect([result, log]).toEqual([range(3), [expect.stringMatching(/steps 's' \(waves\.test.*swap.*its own name/)]])
+  })
+
+  test('make the run stuck if a replay would swap their results', async () => {
+    expect((await replayWith(() => 's', [1, 0, 2], 'stuck')).problem).toMatch(/steps 's' \(waves\.test.*would swap/)
+  })
+
+  test('can come in any order once each has its own name', async () => {
+    expect(await replayWith((i) => `s${i}`, [2, 1, 0], 'done')).toMatchObject({ result: range(3), log: [] })
+  })
+
+  test('get no warning in one branch that waits between them', async () => {
+    const poll = async (flow: Flow, name: string) => {
+      for (const _ of range(3)) await delay(2).then(() => flow.step(name, () => {}))
+    }
+    const both = (flow: Flow) => poll(flow, 'a').then(() => Promise.all([poll(flow, 'b'), poll(flow, 'c')]))
+    expect((await endOf(both, 'done')).log).toEqual([])
+  })
+})
