@@ -1,11 +1,36 @@
-import { generateText, isStepCount, tool, wrapLanguageModel } from 'ai'
+import { APICallError, generateText, isStepCount, type ModelMessage, tool, wrapLanguageModel } from 'ai'
 import { currentSignal, type Flow, workflow } from 'greenroom'
 import { z } from 'zod'
 import { callService, model } from './model.ts'
 
 const DAY = 86_400_000
 
-function writeDraft(flow: Flow, prompt: string) {
+/** A provider's result and error each have a copy of the whole conversation, which the step must not store. */
+async function ask(params: Parameters<typeof model.doGenerate>[0]) {
+  try {
+    const result = await model.doGenerate({ ...params, abortSignal: currentSignal() })
+    return { ...result, request: {}, response: { ...result.response, body: undefined } }
+  } catch (error) {
+    const failure = failedCall(error as Error)
+    if (failure) Object.assign(failure, { requestBodyValues: undefined })
+    throw error
+  }
+}
+
+/** Gives up after a refusal, and waits for as long as a rate limit asks. */
+function delayMs(error: Error) {
+  const failure = failedCall(error)
+  if (failure?.isRetryable === false) return false
+  const { 'retry-after-ms': ms, 'retry-after': after = '' } = failure?.responseHeaders ?? {}
+  return [Number(ms), Number(after) * 1_000, Date.parse(after) - Date.now()].find((wait) => wait > 0)
+}
+
+/** A gateway gives it as the cause of its own error. */
+function failedCall(error: Error) {
+  return [error, error.cause].find((one) => APICallError.isInstance(one))
+}
+
+function writeDraft(flow: Flow, prompt: string | ModelMessage[]) {
   const service = (name: string, description: string) =>
     tool({
       description,
@@ -15,10 +40,7 @@ function writeDraft(flow: Flow, prompt: string) {
   return generateText({
     model: wrapLanguageModel({
       model,
-      middleware: {
-        wrapGenerate: ({ params }) =>
-          flow.step('ask', () => model.doGenerate({ ...params, abortSignal: currentSignal() })),
-      },
+      middleware: { wrapGenerate: ({ params }) => flow.step('ask', () => ask(params), { attempts: 8, delayMs }) },
     }),
     tools: { track: service('track', 'Finds the parcel'), ticket: service('ticket', 'Opens a ticket') },
     prompt,
@@ -30,12 +52,12 @@ function writeDraft(flow: Flow, prompt: string) {
 export const agent = workflow(
   import.meta,
   'agent',
-  async (flow, question: string) => {
+  async (flow, question: string | ModelMessage[]) => {
     const { text } = await writeDraft(flow, question)
     flow.show({ draft: text })
     const { name } = await flow.receive(['approve', 'reject'], { timeoutMs: DAY })
     if (name === 'reject') return 'discarded'
-    await flow.shield(() => flow.step('send', ({ id }) => callService('send', text, id)))
+    await flow.shield(() => flow.step('send', ({ id }) => callService('send', text, id), { attempts: Infinity }))
     return 'sent'
   },
   { signals: { approve: z.void(), reject: z.void() }, allow: ({ user, key }) => key.startsWith(`${user}/`) },
