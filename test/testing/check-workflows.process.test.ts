@@ -1,12 +1,15 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { execFile } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { createServer } from 'node:http'
+import { createServer, get, type IncomingMessage, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { text as readText } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import { gzipSync } from 'node:zlib'
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { currentSignal, entity, type Flow, type Self, sleep, type WorkflowRun } from '../../index.ts'
 import { checkWorkflows, type CheckWorkflowsOptions, fakeClock, WorkflowCheckFailed } from '../../testing/index.ts'
 import { DAY, declare, until } from '../durable/workflow/support.ts'
@@ -40,11 +43,12 @@ function check(body: Body, options: Options = {}, then: (run: WorkflowRun) => un
   })
 }
 
-function checkOrder(parts: { pay?: Body; undo?: Body }, options: Options = {}) {
+function checkOrder(parts: { before?: Body; pay?: Body; undo?: Body }, options: Options = {}) {
   const { pay = charge, undo = (flow) => flow.shield(() => refund(flow)) } = parts
   const body: Body = async (flow) => {
-    await pay(flow)
+    await parts.before?.(flow)
     try {
+      await pay(flow)
       await flow.sleep('cool-off', 3 * DAY)
       await flow.call(flow.key, ship)
     } catch (error) {
@@ -64,6 +68,18 @@ async function failureOf(checking: Promise<unknown>): Promise<WorkflowCheckFaile
   return failure as WorkflowCheckFailed
 }
 
+async function serve(answer: RequestListener) {
+  const server = createServer(answer).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  return {
+    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    async [Symbol.asyncDispose]() {
+      server.closeAllConnections()
+      await server[Symbol.asyncDispose]()
+    },
+  }
+}
+
 describe('faults', () => {
   const withoutKey: Body = (flow) => flow.step('charge', () => void charges.add(randomUUID()))
 
@@ -73,11 +89,13 @@ describe('faults', () => {
       'a cancel before charge#1 in order',
       'a crash after the effect of charge#1 in order',
       'a cancel after the effect of charge#1 in order',
+      'a lasting failure after the effect of charge#1 in order',
       'a cancel at the wait cool-off#1 in order',
       'a lasting failure of send#1 in order > ship',
       'a cancel before send#1 in order > ship',
       'a crash after the effect of send#1 in order > ship',
       'a cancel after the effect of send#1 in order > ship',
+      'a lasting failure after the effect of send#1 in order > ship',
     ])
   })
 
@@ -102,13 +120,61 @@ describe('faults', () => {
   })
 
   test('a cancel finds a charge before the try, if it can be aborted', async () => {
-    const pay: Body = (flow) => flow.step('charge', ({ id }) => currentSignal().aborted || void charges.add(id))
-    expect((await failureOf(checkOrder({ pay }))).fault).toBe('a cancel after the effect of charge#1 in order')
+    const before: Body = (flow) => flow.step('charge', ({ id }) => currentSignal().aborted || void charges.add(id))
+    const { fault } = await failureOf(checkOrder({ before, pay: async () => {} }))
+    expect(fault).toBe('a cancel after the effect of charge#1 in order')
+  })
+
+  test('a lost answer finds any charge before the try', async () => {
+    const { fault } = await failureOf(checkOrder({ before: charge, pay: async () => {} }))
+    expect(fault).toBe('a lasting failure after the effect of charge#1 in order')
+  })
+
+  test.each([DAY, () => DAY])('a step keeps its delay of %s until its answer is lost', async (delayMs) => {
+    const statuses: string[] = []
+    const body: Body = (flow) =>
+      flow.step('flaky', ({ attempt }) => attempt > 1 || Promise.reject(new Error('busy')), { delayMs })
+    await check(body, { faults: ['lost-answer'] }, async (run) => {
+      await sleep(DAY / 2)
+      statuses.push((await run.read()).status)
+      await succeeds(run)
+      statuses.push((await run.read()).status)
+    })
+    expect(statuses).toEqual(['waiting', 'done', 'waiting', 'failed'])
+  })
+
+  test('steps and waits with generated names get their faults, in whatever order they begin', async () => {
+    const failed: string[] = []
+    let plays = 0
+    const body: Body = async (flow) => {
+      const branches = [() => flow.step(`a ${flow.key}`, () => 'a'), () => flow.step(`b ${flow.key}`, () => 'b')]
+      await flow.sleep(flow.key, DAY)
+      await Promise.all((plays === 1 ? branches : branches.toReversed()).map((branch) => branch()))
+    }
+    const { faults } = await check(body, { faults: ['failure', 'cancel'] }, async (run) => {
+      plays += 1
+      await run.result().catch((error: Error) => failed.push(/step '(.) /.exec(error.message)?.[1] ?? ''))
+    })
+    expect(faults).toContain('a cancel at the wait sleep 1 in order')
+    expect(failed.join('')).toBe('ab')
+  })
+
+  test('the fault of a step with a generated name can be played again', async () => {
+    const pay: Body = async (flow) => {
+      const invoice = await flow.step('invoice', () => randomUUID())
+      await flow.step(invoice, () => void charges.add(randomUUID()))
+    }
+    const { fault } = await failureOf(checkOrder({ pay }, { faults: ['crash'] }))
+    expect(fault).toBe('a crash after the effect of step 2 in order')
+    await expect(checkOrder({ pay }, { only: fault! })).rejects.toMatchObject({ fault })
   })
 
   test('a step with endless attempts never fails for good', async () => {
     const body: Body = (flow) => flow.step('sure', () => 1, { attempts: Infinity }).then(() => charge(flow))
-    expect((await check(body, { faults: ['failure'] })).faults).toEqual(['a lasting failure of charge#1 in order'])
+    expect((await check(body, { faults: ['failure', 'lost-answer'] })).faults).toEqual([
+      'a lasting failure of charge#1 in order',
+      'a lasting failure after the effect of charge#1 in order',
+    ])
   })
 
   test('faults reach steps together, limited children and later rounds, whose calls of entities commit once', async () => {
@@ -132,7 +198,7 @@ describe('faults', () => {
       const isDone = await succeeds(rounds.get('1'))
       expect(await counters.get('all').read()).toSatisfy((total: number) => (isDone ? total === 6 : total <= 6))
     })
-    expect(faults).toHaveLength(12)
+    expect(faults).toHaveLength(15)
     expect(faults).toContain('a crash after the effect of b#1 in rounds > limited[2], round 2')
   })
 })
@@ -148,6 +214,42 @@ describe('replays', () => {
     const body: Body = (flow) => BRANCHES[name]!(flow, ++calls === 50)
     const { message } = await failureOf(check(body, { faults: [] }, () => sleep(8 * DAY)))
     expect(message).toContain('in a replay of order')
+  })
+
+  const CLOCK_READS: Record<string, (start: number) => boolean> = {
+    'a deadline in five years': (start) => Date.now() < start + 5 * 365 * DAY,
+    'the weekday': (start) => new Date().getUTCDay() === (new Date(start).getUTCDay() + 3) % 7,
+    'a duration': () => Math.abs(Date.now() - Date.now()) > DAY,
+  }
+  test.each(Object.keys(CLOCK_READS))('a branch on %s is found', async (name) => {
+    const body: Body = async (flow) => CLOCK_READS[name]!(flow.now()) && (await charge(flow))
+    expect((await failureOf(check(body, { faults: [] }))).message).toMatch(/in a replay[^]*flow\.now/)
+  })
+
+  test("a branch on a test runner's fake Date is found", async () => {
+    vi.useFakeTimers({ toFake: ['Date'], now: new Date('2030-01-01') })
+    onTestFinished(() => void vi.useRealTimers())
+    const body: Body = async (flow) => new Date() < new Date('2030-02-01') && (await charge(flow))
+    expect((await failureOf(check(body, { faults: [] }))).message).toContain('in a replay')
+  })
+
+  test('dates that choose no path pass, and code outside a replay keeps its time', async () => {
+    const outside = AsyncLocalStorage.snapshot()
+    const body: Body = async (flow) => {
+      const stored = await flow.step('read', () => new Date())
+      expect([stored instanceof Date, stored.constructor === Date]).toEqual([true, true])
+      expect(outside(() => Date.now()) - stored.getTime()).toBeLessThan(DAY)
+      for (let day = 1; day <= 12; day++) await flow.sleep('day', new Date(Date.now() + day * DAY))
+    }
+    await check(body, { faults: [] })
+  })
+
+  test('Date is restored, also if a replay hangs', async () => {
+    const original = Date
+    const body: Body = async (flow) => Date.now() > flow.now() + DAY && (await new Promise(() => {}))
+    expect((await failureOf(check(body, { timeoutMs: deadline(300) }))).message).toContain('the replays')
+    expect(Date).toBe(original)
+    expect(new Date().constructor).toBe(original)
   })
 
   test('a stuck run is a finding, although the scenario does not wait for it', async () => {
@@ -172,18 +274,48 @@ describe('time', () => {
   })
 
   test("waits for the scenario's real work, also beside a pending result", async () => {
-    await using server = createServer((_, response) => void setTimeout(() => response.end(), 50)).listen(0, '127.0.0.1')
-    await once(server, 'listening')
+    await using server = await serve((_, response) => void setTimeout(() => response.end(), 50))
     await check(approval, { faults: [] }, async (run) => {
       await once(AbortSignal.timeout(30), 'abort')
       const outcome = succeeds(run)
       await delay(30)
-      await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+      await fetch(server.url)
       await promisify(execFile)(process.execPath, ['-e', ''])
       await sleep(DAY / 2)
       await run.signal('approval')
       expect(await outcome).toBe(true)
     })
+  })
+
+  const CLIENTS: Record<string, (url: string) => Promise<string>> = {
+    fetch: async (url) => await (await fetch(url)).text(),
+    'node:http': async (url) => await readText(await new Promise<IncomingMessage>((resolve) => get(url, resolve))),
+  }
+  // With this timeout, a wait for a body that is over outlasts the test.
+  const PATIENT = { faults: [], timeoutMs: DAY }
+
+  test.each(Object.keys(CLIENTS))('waits for a slow body of %s, until it ends or breaks', async (client) => {
+    const body = gzipSync('x'.repeat(5_000_000))
+    await using server = await serve(({ url }, response) => {
+      response.setHeader('content-encoding', 'gzip').flushHeaders()
+      setTimeout(() => (url === '/broken' ? response.destroy() : response.end(body)), 100)
+    })
+    await check(approval, PATIENT, async (run) => {
+      const outcome = succeeds(run)
+      await CLIENTS[client]!(server.url)
+      await expect(CLIENTS[client]!(`${server.url}/broken`)).rejects.toBeInstanceOf(Error)
+      await sleep(DAY / 2)
+      await run.signal('approval')
+      expect(await outcome).toBe(true)
+    })
+  })
+
+  test('skips beside an endless body, and at once if a step has left it', async () => {
+    await using server = await serve((_, response) => response.flushHeaders())
+    const open = async () => (await fetch(server.url)).status
+    const wait: Body = (flow) => flow.sleep('day', DAY)
+    await check((flow) => flow.step('open', open).then(() => wait(flow)), PATIENT)
+    await check(wait, { faults: [], timeoutMs: deadline(1_000) }, (run) => open().then(() => run.result()))
   })
 
   test('waits for a scenario that answers what it watches', async () => {
@@ -195,7 +327,7 @@ describe('time', () => {
   })
 
   test('skips for a scenario that polls', async () => {
-    await check(approval, { faults: [] }, async (run) => {
+    await check(approval, { faults: [], mustSucceed: false }, async (run) => {
       expect(await until(run, 'failed')).toMatchObject({ error: { name: 'DeadlineExceeded' } })
     })
   })
@@ -221,9 +353,21 @@ describe('a check that proves nothing fails', () => {
     expect((await failureOf(checkWorkflows({ modules: [ship] }, () => {}))).message).toContain('no run')
   })
 
+  test('if its run always fails, although a child succeeds, unless that is meant', async () => {
+    const body: Body = (flow) => flow.call('ship', ship).then(() => Promise.reject(new Error('a typo')))
+    expect((await failureOf(check(body))).message).toMatch(/mustSucceed[^]*a typo/)
+    expect((await check(body, { faults: ['crash'], mustSucceed: false })).faults).toHaveLength(1)
+  })
+
+  test('if its run is left before the end of its first round', async () => {
+    const body: Body = (flow) => flow.sleep('day', DAY).then(() => flow.restart())
+    expect((await failureOf(check(body, {}, () => {}))).message).toContain('mustSucceed')
+    await check(body, { faults: [] }, () => sleep(1.5 * DAY))
+  })
+
   test('if a play does not reach its fault', async () => {
     let plays = 0
-    const body: Body = async (flow) => (await flow.step('isFirst', () => ++plays === 1)) && (await charge(flow))
+    const body: Body = async (flow) => ((await flow.step('isFirst', () => ++plays === 1)) ? charge(flow) : refund(flow))
     const { message } = await failureOf(check(body, { faults: ['crash'] }))
     expect(message).toMatch(/not tried[^]*charge#1/)
   })
@@ -238,7 +382,7 @@ describe('a check that proves nothing fails', () => {
     [{ steps: ['chrage'] }, /'chrage'[^]*'charge'/],
     [{ steps: [] }, /no fault/],
     [{ only: 'a flood' }, /'a flood'[^]*charge#1/],
-    [{ faults: ['flood'] }, /crash, failure, cancel/],
+    [{ faults: ['flood'] }, /crash, failure, lost-answer, cancel/],
   ])('with the option %j', async (options, text) => {
     const refusal = { name: 'InvalidArgument', message: expect.stringMatching(text) }
     await expect(check(charge, options as Options)).rejects.toMatchObject(refusal)
@@ -254,6 +398,6 @@ describe('a check that proves nothing fails', () => {
 test("it works in Node's test runner, and logs none of its faults", async () => {
   const file = join(import.meta.dirname, 'fixtures/checked-order.ts')
   const { stdout, stderr } = await promisify(execFile)(process.execPath, [file])
-  expect(stdout).toContain('33 faults')
+  expect(stdout).toContain('43 faults')
   expect(stderr).not.toContain('long-order')
 })

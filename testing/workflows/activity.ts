@@ -24,6 +24,7 @@ interface RunningStep {
 
 export class Activity implements Disposable {
   readonly #runs: SeenRuns
+  readonly #bodiesUntil: number
   readonly #steps = new Map<CancelScope, RunningStep>()
   /** The watches that wait for a further state. */
   readonly #watches = new Set<{ readonly scope: CancelScope }>()
@@ -37,8 +38,10 @@ export class Activity implements Disposable {
   #pauses = 0
   #changedAt = performance.now()
 
-  constructor(runs: SeenRuns) {
+  /** @param bodiesMs how long from now a response's body counts as work. It may be endless, or wait for a reader. */
+  constructor(runs: SeenRuns, bodiesMs: number) {
     this.#runs = runs
+    this.#bodiesUntil = performance.now() + bodiesMs
   }
 
   /** Real milliseconds since a run has committed, or a step has begun or ended. */
@@ -99,6 +102,7 @@ export class Activity implements Disposable {
   /** Returns `waiting` if all wait for the mesh, and `unsure` if the scenario may also be waiting for something else. */
   judge(): 'working' | 'waiting' | 'unsure' {
     if (this.#work.hasIo || this.findWorker() !== undefined || isWaitingForIo()) return 'working'
+    if (this.#work.hasOpenBody && performance.now() < this.#bodiesUntil) return 'working'
     if (this.#pauses >= POLLING_PAUSES || this.#reads.values().some((count) => count >= POLLING_READS)) return 'unsure'
     if (this.#waiters().has(undefined)) return this.#work.hasTimerUnder(TIMEOUT_FROM_MS) ? 'working' : 'waiting'
     return this.stillMs < PATIENCE_MS || this.#work.hasTimerUnder(Infinity) ? 'working' : 'unsure'

@@ -4,7 +4,7 @@ import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import type { TestMeshOptions } from '../test-options.ts'
 
 /** What {@link checkWorkflows} can do to a run. */
-export type WorkflowFaultKind = 'crash' | 'failure' | 'cancel'
+export type WorkflowFaultKind = 'crash' | 'failure' | 'lost-answer' | 'cancel'
 
 /** Options of {@link checkWorkflows}. */
 export interface CheckWorkflowsOptions extends Pick<TestMeshOptions, 'statespace' | 'mesh'> {
@@ -15,12 +15,14 @@ export interface CheckWorkflowsOptions extends Pick<TestMeshOptions, 'statespace
    * drops it. The scenario must empty your own tables. Default: a store in memory, which is several times faster.
    */
   readonly store?: string
-  /** The kinds of fault. With an empty list, it only plays the scenario and replays its runs. Default: all three. */
+  /** The kinds of fault. With an empty list, it only plays the scenario and replays its runs. Default: all four. */
   readonly faults?: readonly WorkflowFaultKind[]
   /** The steps and waits that get faults: `charge` for all of that name, or `charge#2` for a run's second. Default: all. */
   readonly steps?: readonly string[]
   /** Plays nothing but the fault with these words, which an error has given. Default: none. */
   readonly only?: string
+  /** Whether a topmost run must return or restart when there is no fault. Turn it off to check a refusal. Default: true. */
+  readonly mustSucceed?: boolean
   /** The real milliseconds after which one play counts as hanging. Default: 10,000. */
   readonly timeoutMs?: number
   /** The log level of all plays. Default: `error`, but unchanged in the first play, which has no fault or that of `only`. */
@@ -42,9 +44,10 @@ const CHECK_OPTIONS: OptionTypes<CheckWorkflowsOptions> = {
   statespace: passOn,
   mesh: passOn,
   logLevel: passOn,
-  faults: option.list(option.oneOf(['crash', 'failure', 'cancel'])),
+  faults: option.list(option.oneOf(['crash', 'failure', 'lost-answer', 'cancel'])),
   steps: option.list(option.string()),
   only: option.string(),
+  mustSucceed: option.boolean,
   timeoutMs: option.milliseconds(1),
 }
 

@@ -36,23 +36,29 @@ export class WorkflowCheckFailed extends GreenroomError {
  *
  * - `crash`: a step has had its effect, but its result is lost. The run replays, and the step runs again.
  * - `failure`: a step throws for good, without its effect. A step with `attempts: Infinity` is spared.
+ * - `lost-answer`: the same, but after its effect, as when a server has acted and each answer times out.
  * - `cancel`: the topmost run is cancelled before a step, after its effect, or at a wait. After its effect, a step throws
  *   `Cancelled` if it has used `currentSignal()` or called an entity, as an aborted request does.
  *
  * A stuck run fails the check too. So does code that takes another path in any of up to 100 replays without effects.
+ * In those, `Date.now()` and `new Date()` jump ahead by up to years. The global `Date` is wrapped meanwhile, but other code
+ * reads the usual time.
  *
  * Time skips ahead while all runs wait, and the scenario is in `result()`, `watch()` or `sleep`, or polls. It never skips
  * while a step works, so let a slow mock use `sleep`. It also waits for the scenario's HTTP requests, files, programs and
  * real timers. Other work of the scenario, such as a query, gets a second, but no time beside a pending `result()`.
+ * A response's body may never end, so it holds time back only in the first half of `timeoutMs`.
  *
  * @param scenario gets the play's mesh, as for `actAs`. It must start its runs in the same order each time.
  * @throws WorkflowCheckFailed for the first fault that breaks the scenario or makes it hang, with the run's tree. Also if
- *   the scenario starts no run, or a play does not reach its fault
+ *   the scenario starts no run, no topmost run succeeds without a fault, or a play does not reach its fault
  * @throws InvalidArgument when an option is invalid or selects nothing, or while another check or a fake clock is in use
  * @example
  * ```ts
  * let sent = new Set<string>()
- * const mail = workflow(import.meta, 'mail', (flow) => flow.step('send', ({ id }) => void sent.add(id)))
+ * const mail = workflow(import.meta, 'mail', (flow) =>
+ *   flow.step('send', ({ id }) => void sent.add(id), { attempts: Infinity }),
+ * )
  * await checkWorkflows({ modules: [mail] }, async () => {
  *   sent = new Set()
  *   await mail.get('17').start()
@@ -65,13 +71,12 @@ export async function checkWorkflows(
   options: CheckWorkflowsOptions,
   scenario: (mesh: TestMesh) => unknown,
 ): Promise<WorkflowCheckReport> {
-  const { faults, steps, only, timeoutMs = PLAY_MS, ...mesh } = readCheckOptions(options, scenario)
-  const plays: PlayOptions = { mesh, scenario, timeoutMs, replayed: new Set() }
+  const { faults, steps, only, mustSucceed = true, timeoutMs = PLAY_MS, ...mesh } = readCheckOptions(options, scenario)
+  const plays: PlayOptions = { mesh, scenario, mustSucceed, timeoutMs, replayed: new Set() }
   const possible = await playFirst({ ...plays, fault: only })
   if (only !== undefined) return { faults: [only] }
   const planned = selectFaults(possible, faults, steps)
-  await playEach(planned, { ...plays, mesh: { ...mesh, logLevel: mesh.logLevel ?? 'error' } })
-  return { faults: planned }
+  return { faults: await playEach(planned, { ...plays, mesh: { ...mesh, logLevel: mesh.logLevel ?? 'error' } }) }
 }
 
 /** Loads the code for workflows on first use. */
@@ -83,10 +88,9 @@ async function play(options: PlayOptions): Promise<PlayResult> {
 /** Returns the faults that the scenario's runs can meet. */
 async function playFirst(options: PlayOptions): Promise<readonly PossibleFault[]> {
   const { fault } = options
-  const { finding, possible, hasRuns, hasMetFault } = await play(options)
-  if (finding !== undefined) throw failureOf(finding, hasMetFault ? fault : undefined)
-  if (!hasRuns) throw new WorkflowCheckFailed('the scenario has started no run: start one, and await its result()')
-  if (fault === undefined || hasMetFault) return possible
+  const { finding, possible, met } = await play(options)
+  if (finding !== undefined) throw failureOf(finding, met && fault)
+  if (fault === undefined || met !== undefined) return possible
   const known = possible.map(({ words }) => words)
   throw new InvalidArgument(`only: the scenario has not reached ${quote(fault)}. Use one of:${list(known)}`)
 }
@@ -95,7 +99,7 @@ function selectFaults(
   possible: readonly PossibleFault[],
   kinds: CheckWorkflowsOptions['faults'],
   steps: CheckWorkflowsOptions['steps'],
-): string[] {
+): PossibleFault[] {
   const isAt = ({ id }: PossibleFault, step: string): boolean => step === id || step === baseNameOf(id)
   const unknown = steps?.find((step) => !possible.some((fault) => isAt(fault, step)))
   if (unknown !== undefined) {
@@ -110,23 +114,36 @@ function selectFaults(
       "there is no fault to try: let the scenario await a run that has a step or a wait, or widen 'faults' and 'steps'",
     )
   const all = new Set<string | undefined>(selected.map(({ words }) => words))
-  return selected.filter(({ sameAs }) => !all.has(sameAs)).map(({ words }) => words)
+  return selected.filter(({ sameAs }) => !all.has(sameAs))
 }
 
-async function playEach(planned: readonly string[], options: PlayOptions): Promise<void> {
+/** Returns the words of the faults. */
+async function playEach(planned: readonly PossibleFault[], options: PlayOptions): Promise<string[]> {
+  const withstood: string[] = []
   const unreached: string[] = []
-  for (const fault of planned) {
-    const { finding, hasMetFault } = await play({ ...options, fault })
-    if (finding !== undefined) {
-      await checkRepeatable(options)
-      throw failureOf(finding, hasMetFault ? fault : undefined)
-    }
-    if (!hasMetFault) unreached.push(fault)
+  /** The ids that a play has not met again, as when a name contains a random id. */
+  const generated = new Set<string>()
+  for (const { id, words, bySource } of planned) {
+    let tried = generated.has(id) ? undefined : await playFault(words, options)
+    if (tried === undefined) generated.add(id)
+    tried ??= await playFault(bySource, options)
+    if (tried === undefined) unreached.push(words)
+    else withstood.push(tried)
   }
   if (unreached.length > 0)
     throw new WorkflowCheckFailed(
       `some faults were not tried, because their plays have taken another path than the first. Make the scenario and its mocks do the same each time, or choose other 'steps':${list(unreached)}`,
     )
+  return withstood
+}
+
+/** Returns the words with which `only` repeats the fault, or undefined if no run has met it. */
+async function playFault(fault: string, options: PlayOptions): Promise<string | undefined> {
+  const { finding, met } = await play({ ...options, fault })
+  const words = met?.words === fault ? fault : met?.byNumber
+  if (finding === undefined) return words
+  await checkRepeatable(options)
+  throw failureOf(finding, words)
 }
 
 /** Plays without a fault again, so that no fault is blamed for what an earlier play has left in a mock. */

@@ -14,24 +14,35 @@ export interface PossibleFault {
   readonly kind: WorkflowFaultKind
   /** The id of its step or wait. */
   readonly id: string
-  /** Such as `a crash after the effect of charge#1 in order`. They identify it in every play. */
+  /** Such as `a crash after the effect of charge#1 in order`. They identify it in every play, unless the name is generated. */
   readonly words: string
+  /** Words without the name, such as `a crash after the effect of step 2 in order`. */
+  readonly byNumber: string
+  /** Identifies it by the text of the step's function, whatever the step's name and the order of other steps. */
+  readonly bySource: string
   /** The words of an earlier fault that the code cannot tell from this one. */
   readonly sameAs: string | undefined
+}
+
+/** A step or a wait, where faults can happen. */
+interface Target extends Pick<PossibleFault, 'id' | 'byNumber' | 'bySource'> {
+  readonly seen: SeenRun
 }
 
 export class Faults {
   /** By their words, in the order in which the runs have reached them. */
   readonly possible = new Map<string, PossibleFault>()
-  /** The run that has met the planned fault. */
-  victim: SeenRun | undefined
+  /** The planned fault, once a run has met it. */
+  met: (PossibleFault & { readonly victim: SeenRun }) | undefined
   readonly #planned: string | undefined
   readonly #runs: SeenRuns
   readonly #untilQuiet: () => Promise<void>
   /** The cancel in each run's last step, if that step ignores it. It is then thrown by the next operation. */
   readonly #lateCancels = new Map<SeenRun, string>()
+  /** The numbers of each run's operations, by group and id. */
+  readonly #numbers = new Map<string, Map<string, number>>()
 
-  /** @param planned a fault's words. Without the run's name, they mean the first run that gets there. */
+  /** @param planned a fault's `words`, `byNumber` or `bySource`. Words without the run's name mean the first run that gets there. */
   constructor(planned: string | undefined, runs: SeenRuns, untilQuiet: () => Promise<void>) {
     this.#planned = planned
     this.#runs = runs
@@ -40,40 +51,63 @@ export class Faults {
 
   async beforeOperation(seen: SeenRun, { type, id }: Operation): Promise<void> {
     this.#lateCancels.delete(seen)
-    const isWait = type === 'sleep' || type === 'receive'
-    if (isWait && this.#reach(seen, 'cancel', id, `a cancel at the wait ${id}`)) await this.#cancel(seen)
+    if (type !== 'sleep' && type !== 'receive') return
+    if (this.#reach(this.#target(seen, id, type), 'cancel', 'a cancel at the wait')) await this.#cancel(seen)
   }
 
   wrapStep(seen: SeenRun, driver: HookedDriver, id: string, code: StepCode): StepCode {
+    const { fn, attempts, delayMs } = code
+    const target = this.#target(seen, id, 'step', String(fn))
     const lateCancel = this.#lateCancels.get(seen)
     this.#lateCancels.delete(seen)
-    if (code.attempts !== Infinity && this.#reach(seen, 'failure', id, `a lasting failure of ${id}`))
-      return { ...code, attempts: 1, fn: () => Promise.reject(injectedFailure(id)) }
+    let hasFailed = false
+    const failIfPlanned = (kind: WorkflowFaultKind, what: string): void => {
+      hasFailed = attempts !== Infinity && this.#reach(target, kind, what)
+      if (hasFailed) throw new Error(`checkWorkflows has made the step '${baseNameOf(id)}' fail for good`)
+    }
 
-    const { fn } = code
     const withFaults: StepCode['fn'] = async (step) => {
       const turn = Turn.current()!
       const calls = turn.of.step as StepCalls
-      if (this.#reach(seen, 'cancel', id, `a cancel before ${id}`, lateCancel)) await this.#cancel(seen, turn)
+      failIfPlanned('failure', 'a lasting failure of')
+      if (this.#reach(target, 'cancel', 'a cancel before', lateCancel)) await this.#cancel(seen, turn)
       const value = await fn(step)
       if (turn.cancelled) return value
-      if (this.#reach(seen, 'crash', id, `a crash after the effect of ${id}`)) await crash(seen, driver)
+      if (this.#reach(target, 'crash', 'a crash after the effect of')) await crash(seen, driver)
       // A request that is aborted may have had its effect all the same.
       const isAbortable = turn.hasSignal || calls.records.length > 0
-      const cancel = `a cancel after the effect of ${id}`
-      if (this.#reach(seen, 'cancel', id, cancel)) await this.#cancel(seen, isAbortable ? turn : undefined)
-      if (!isAbortable) this.#lateCancels.set(seen, wordsOf(cancel, seen))
+      const cancel = 'a cancel after the effect of'
+      if (this.#reach(target, 'cancel', cancel)) await this.#cancel(seen, isAbortable ? turn : undefined)
+      if (!isAbortable) this.#lateCancels.set(seen, wordsOf(cancel, id, seen))
+      failIfPlanned('lost-answer', 'a lasting failure after the effect of')
       return value
     }
-    return { ...code, fn: withFaults }
+    const ownDelay = typeof delayMs === 'function' ? delayMs : () => delayMs
+    return { ...code, fn: withFaults, delayMs: (error, attempt) => (hasFailed ? false : ownDelay(error, attempt)) }
+  }
+
+  #target(seen: SeenRun, id: string, type: string, source = type): Target {
+    const numberIn = (group: string): string => {
+      const key = `${seen.name} ${group}`
+      const numbers = this.#numbers.get(key) ?? new Map<string, number>()
+      this.#numbers.set(key, numbers)
+      if (!numbers.has(id)) numbers.set(id, numbers.size + 1)
+      return `${group} ${numbers.get(id)}`
+    }
+    return { seen, id, byNumber: numberIn(type), bySource: numberIn(source) }
   }
 
   /** Notes a possible fault. Returns true if it must happen now. */
-  #reach(seen: SeenRun, kind: WorkflowFaultKind, id: string, what: string, sameAs?: string): boolean {
-    const words = wordsOf(what, seen)
-    if (!this.possible.has(words)) this.possible.set(words, { kind, id, words, sameAs })
-    if (this.victim !== undefined || (this.#planned !== words && this.#planned !== what)) return false
-    this.victim = seen
+  #reach(target: Target, kind: WorkflowFaultKind, what: string, sameAs?: string): boolean {
+    const { seen, id } = target
+    const words = wordsOf(what, id, seen)
+    const byNumber = wordsOf(what, target.byNumber, seen)
+    const bySource = wordsOf(what, target.bySource, seen)
+    const fault = { kind, id, words, byNumber, bySource, sameAs }
+    if (!this.possible.has(words)) this.possible.set(words, fault)
+    const isPlanned = [words, `${what} ${id}`, byNumber, bySource].some((form) => form === this.#planned)
+    if (this.met !== undefined || !isPlanned) return false
+    this.met = { ...fault, victim: seen }
     return true
   }
 
@@ -86,12 +120,8 @@ export class Faults {
   }
 }
 
-function wordsOf(what: string, { name }: SeenRun): string {
-  return `${what} in ${name}`
-}
-
-function injectedFailure(id: string): Error {
-  return new Error(`checkWorkflows has made the step '${baseNameOf(id)}' fail for good`)
+function wordsOf(what: string, where: string, { name }: SeenRun): string {
+  return `${what} ${where} in ${name}`
 }
 
 /** Drops a run's function with its running steps, and takes the run over as after the loss of its replica. */

@@ -1,6 +1,7 @@
 // Finds code that does not always take the same path. One replay would miss a random branch half of the time.
 import type { Kind } from '../../durable/kind/kind.ts'
 import { dryReplay } from '../../durable/workflow/dry-replay.ts'
+import { withJumpingClock } from './later-dates.ts'
 import { replayCost } from './replays.ts'
 import type { SeenRun } from './seen-runs.ts'
 
@@ -12,12 +13,15 @@ import type { SeenRun } from './seen-runs.ts'
 const DRY_REPLAYS = 100
 const DRY_ENTRIES = 5_000
 const MIN_DRY_REPLAYS = 20
+/** The jumps of the replays' clocks grow by one factor up to ten years, so they meet many hours, weekdays and deadlines. */
+const MAX_JUMP_MS = 10 * 365 * 86_400_000
 
 /** Returns how a replay of a run differs from that run, if one does. */
 export async function findOtherPath(seen: SeenRun, hasFault: boolean): Promise<string | undefined> {
   const most = hasFault ? MIN_DRY_REPLAYS : DRY_REPLAYS
   const length = Math.max(MIN_DRY_REPLAYS, Math.min(most, DRY_ENTRIES / replayCost(seen.run)))
-  const problems = await Promise.all(Array.from({ length }, async () => await replay(seen)))
+  const jumps = Array.from({ length }, (_, at) => Math.round(MAX_JUMP_MS ** ((at + 1) / length)))
+  const problems = await Promise.all(jumps.map((ms) => withJumpingClock(ms, () => replay(seen))))
   return problems.find((problem) => problem !== undefined)
 }
 

@@ -17,6 +17,7 @@ import type { TestMeshOptions } from '../test-options.ts'
 import { Activity, PATIENCE_MS } from './activity.ts'
 import { drawRuns } from './draw-runs.ts'
 import { Faults, type PossibleFault } from './faults.ts'
+import { wrapDate } from './later-dates.ts'
 import { findOtherPath } from './other-paths.ts'
 import type { PlayStore } from './play-store.ts'
 import type { RunObserver } from './replays.ts'
@@ -26,11 +27,12 @@ const POLL_MS = 2
 /** After work has lasted this long, the clock follows real time. The work may be waiting for a timeout. */
 const FROZEN_MS = 250
 const REPLAY_RULE =
-  'If a replay of unchanged code takes another path, put random numbers, the time and other reads into a step, and use what that returns'
+  'If a replay of unchanged code takes another path, use flow.now() instead of Date, and get random numbers and other reads from a step'
 
 export interface PlayOptions {
   readonly mesh: TestMeshOptions
   readonly scenario: (mesh: TestMesh) => unknown
+  readonly mustSucceed: boolean
   readonly timeoutMs: number
   /** The words of the fault. */
   readonly fault?: string | undefined
@@ -47,8 +49,7 @@ interface Finding {
 export interface PlayResult {
   readonly finding: (Finding & { readonly tree: string }) | undefined
   readonly possible: readonly PossibleFault[]
-  readonly hasRuns: boolean
-  readonly hasMetFault: boolean
+  readonly met: PossibleFault | undefined
 }
 
 /** @throws InvalidArgument */
@@ -92,15 +93,17 @@ class Play implements RunObserver, Disposable {
   readonly #clock: ManualClock
   readonly #store: PlayStore | undefined
   readonly #runs = new SeenRuns()
-  readonly #activity = new Activity(this.#runs)
+  readonly #activity: Activity
   readonly #faults: Faults
   readonly #stuck = Promise.withResolvers<Finding>()
   #phase: 'scenario' | 'review' | 'over' = 'scenario'
+  #restoreDate: (() => void) | undefined
 
   constructor(options: PlayOptions, clock: ManualClock, store: PlayStore | undefined) {
     this.#store = store
     this.#options = options
     this.#clock = clock
+    this.#activity = new Activity(this.#runs, options.timeoutMs / 2)
     this.#faults = new Faults(options.fault, this.#runs, async () => await clock.advance(0))
   }
 
@@ -111,12 +114,11 @@ class Play implements RunObserver, Disposable {
     const ends = [this.#stuck.promise, this.#passTime(), this.#playAndReview(scope, mesh)]
     const end = (await waitAtMost(timeoutMs, Promise.race(ends))) ?? this.#describeTimeout()
     this.#phase = 'over'
-    const { victim, possible } = this.#faults
+    const { met, possible } = this.#faults
     return {
-      finding: end === 'passed' ? undefined : { ...end, tree: await drawRuns(this.#runs, end.culprit ?? victim) },
+      finding: end === 'passed' ? undefined : { ...end, tree: await drawRuns(this.#runs, end.culprit ?? met?.victim) },
       possible: [...possible.values()],
-      hasRuns: this.#runs.rounds.length > 0,
-      hasMetFault: victim !== undefined,
+      met,
     }
   }
 
@@ -141,6 +143,7 @@ class Play implements RunObserver, Disposable {
 
   [Symbol.dispose](): void {
     this.#phase = 'over'
+    this.#restoreDate?.()
     this.#activity[Symbol.dispose]()
   }
 
@@ -152,7 +155,20 @@ class Play implements RunObserver, Disposable {
     }
     if (this.#phase === 'scenario') this.#phase = 'review'
     await this.#untilRunsRest()
-    return (await this.#findOtherPaths()) ?? 'passed'
+    return (await this.#findOtherPaths()) ?? this.#findNoSuccess() ?? 'passed'
+  }
+
+  /** A scenario must accept failed runs, so its own assertions also pass for code that always fails. */
+  #findNoSuccess(): Finding | undefined {
+    const { mustSucceed, fault } = this.#options
+    const tops = this.#runs.rounds.filter(({ run }) => run.parent === undefined)
+    if (tops.length === 0) return { problem: 'it has started no run: start one, and await its result()' }
+    const hasSuccess = tops.some(({ run }) => run.status === 'done' || run.round !== undefined)
+    if (hasSuccess || !mustSucceed || fault !== undefined) return undefined
+    return {
+      problem:
+        'no run that it has started has succeeded: await the result() of one that does. If none is meant to, add the option mustSucceed: false',
+    }
   }
 
   /** Lets the runs that the scenario has left open go on to their next wait, because they may get stuck on the way. */
@@ -169,6 +185,7 @@ class Play implements RunObserver, Disposable {
       const path = `${culprit.name} ${shape} ${status}`
       if (this.#phase === 'over' || begunAt === undefined || replayed.has(path)) continue
       replayed.add(path)
+      this.#restoreDate ??= wrapDate()
       const problem = await findOtherPath(culprit, fault !== undefined)
       if (problem !== undefined)
         return { problem: `in a replay of ${culprit.name}, ${problem}\n${REPLAY_RULE}`, culprit }

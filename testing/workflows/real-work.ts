@@ -1,14 +1,18 @@
 // Sees the real timers, requests and programs that a scenario and its steps have begun. It only listens, until it is disposed of.
 import { createHook } from 'node:async_hooks'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import type { IncomingMessage } from 'node:http'
+import { Turn } from '../../durable/transaction/turn.ts'
 
 const REQUEST_STARTS = ['undici:request:create', 'http.client.request.start']
-const REQUEST_ENDS = [
-  'undici:request:headers',
-  'undici:request:error',
-  'http.client.response.finish',
-  'http.client.request.error',
-]
+const RESPONSE_STARTS = ['undici:request:headers', 'http.client.response.finish']
+const REQUEST_ENDS = ['undici:request:trailers', 'undici:request:error', 'http.client.request.error']
+
+interface Request {
+  readonly turn: Turn | undefined
+  /** Only that of `node:http` has these fields. No channel reports its end. */
+  response?: Partial<Pick<IncomingMessage, 'complete' | 'destroyed'>>
+}
 
 /** Node has no public way to read these fields. */
 interface Timer extends NodeJS.Timeout {
@@ -19,14 +23,18 @@ interface Timer extends NodeJS.Timeout {
 
 export class RealWork implements Disposable {
   readonly #timers = new Set<Timer>()
-  readonly #requests = new Set<unknown>()
+  readonly #requests = new Map<unknown, Request>()
   readonly #programs = new Set<{ hasRef(): boolean | undefined }>()
+  /** A handle of zlib has a buffer while it works on that. */
+  readonly #zlibHandles = new Set<{ readonly buffer?: unknown }>()
   readonly #stops: (() => unknown)[] = []
 
   /** @param isWatched whether the calling code belongs to the scenario or a step */
   constructor(isWatched: () => boolean, onTimer: () => void) {
     const init = (_id: number, type: string, _trigger: number, resource: Timer): void => {
       if (type === 'PROCESSWRAP' && isWatched()) this.#programs.add(resource)
+      // A reused connection has the async context of its first request, so the owner is unknown.
+      if (type === 'ZLIB') this.#zlibHandles.add(resource as object)
       if (type !== 'Timeout' || !isWatched()) return
       this.#timers.add(resource)
       // Its maker may yet call `unref`, as for a timeout that nobody waits for.
@@ -36,14 +44,24 @@ export class RealWork implements Disposable {
     }
     const hook = createHook({ init, trackPromises: false }).enable()
     this.#stops.push(() => hook.disable())
-    this.#listen(REQUEST_STARTS, (request) => isWatched() && this.#requests.add(request))
-    this.#listen(REQUEST_ENDS, (request) => this.#requests.delete(request))
+    this.#listen(REQUEST_STARTS, ({ request }) => isWatched() && this.#requests.set(request, { turn: Turn.current() }))
+    this.#listen(RESPONSE_STARTS, ({ request, response }) => {
+      const watched = this.#requests.get(request)
+      if (watched !== undefined) watched.response = response
+    })
+    this.#listen(REQUEST_ENDS, ({ request }) => this.#requests.delete(request))
   }
 
   /** Whether an HTTP request waits for its answer, or a program is running. */
   get hasIo(): boolean {
     for (const program of this.#programs) if (program.hasRef() !== true) this.#programs.delete(program)
-    return this.#requests.size + this.#programs.size > 0
+    return this.#programs.size > 0 || this.#requests.values().some(({ response }) => response === undefined)
+  }
+
+  /** Whether a response is being decompressed, or is still arriving for the scenario or a running step. */
+  get hasOpenBody(): boolean {
+    const isOver = ({ turn, response }: Request) => turn?.hasEnded || response?.complete || response?.destroyed
+    return !this.#requests.values().every(isOver) || this.#zlibHandles.values().some(({ buffer }) => buffer)
   }
 
   hasTimerUnder(ms: number): boolean {
@@ -55,8 +73,8 @@ export class RealWork implements Disposable {
     for (const stop of this.#stops) stop()
   }
 
-  #listen(channels: readonly string[], onRequest: (request: unknown) => void): void {
-    const listener = (message: unknown): void => onRequest((message as { request: unknown }).request)
+  #listen(channels: readonly string[], onMessage: (message: { request: unknown; response: object }) => void): void {
+    const listener = onMessage as (message: unknown) => void
     for (const channel of channels) {
       subscribe(channel, listener)
       this.#stops.push(() => unsubscribe(channel, listener))

@@ -97,7 +97,8 @@ test('a replica that dies between the charge and its commit does not charge twic
 
 test.each([true, false])('under any fault, an order with the approval %s is complete or undone', async (isApproved) => {
   const count = (verb: string) => ledger.filter((line) => line.startsWith(verb)).length
-  await checkWorkflows({ modules, logLevel: 'error', timeoutMs: deadline(10_000) }, async () => {
+  const options = { modules, mustSucceed: isApproved, logLevel: 'error', timeoutMs: deadline(10_000) } as const
+  await checkWorkflows(options, async () => {
     ledger = []
     const run = order.get(randomUUID())
     await run.start({ items: ['tea', 'cups'], cents: 250 })
