@@ -118,7 +118,7 @@ export class PromiseWatch {
   /** Runs an effect, which never rejects. Code that a timer wakes meanwhile is not watched until it calls an operation. */
   pauseFor<T>(effect: () => Promise<T>): Promise<T> {
     this.#effects += 1
-    this.#scheduleTick()
+    if (!this.#hasTick) this.#deactivate()
     return this.outside(async () => {
       const result = await effect()
       this.#effects -= 1
