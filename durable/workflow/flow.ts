@@ -38,7 +38,7 @@ export class Execution {
   readonly #sequencer: Sequencer
   readonly #places: ErrorPlaces
   readonly #branches = new Branches(() => this.#warnOfOtherScope())
-  readonly #watch = new PromiseWatch()
+  readonly #watch: PromiseWatch = new PromiseWatch(() => this.#sequencer.refuseLateRace())
   readonly #names: OperationNames
   /** The encoded arguments of `flow.restart`. */
   #nextArguments: Uint8Array | undefined

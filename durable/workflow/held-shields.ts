@@ -1,21 +1,39 @@
-/** The shields that wait until the other branches have no further step. */
+interface Held {
+  /** How many joins are known to be around it. */
+  readonly depth: number
+  /** How many more waves it waits for, if the other branches are still awaited. */
+  waves: number
+  readonly release: () => void
+}
+
+/** The shields that wait for the steps of other branches. */
 export class HeldShields {
-  /** By their depth among the branches. */
-  readonly #releases = new Map<number, PromiseWithResolvers<void>>()
+  readonly #held = new Set<Held>()
 
   get size(): number {
-    return this.#releases.size
+    return this.#held.size
   }
 
-  hold(depth: number): Promise<void> {
-    if (!this.#releases.has(depth)) this.#releases.set(depth, Promise.withResolvers())
-    return this.#releases.get(depth)!.promise
+  hold(depth: number, waves: number): Promise<void> {
+    return new Promise((release) => this.#held.add({ depth, waves, release }))
   }
 
   /** Releases the deepest, because a branch's own clean-up goes before that of the code around it. */
   releaseNext(): void {
-    const depth = Math.max(...this.#releases.keys())
-    this.#releases.get(depth)!.resolve()
-    this.#releases.delete(depth)
+    const deepest = this.#held.values().reduce((most, { depth }) => Math.max(most, depth), 0)
+    this.#release(({ depth }) => depth === deepest)
+  }
+
+  /** Releases those that have waited for their waves. */
+  countWave(): void {
+    for (const one of this.#held) one.waves -= 1
+    this.#release(({ waves }) => waves === 0)
+  }
+
+  #release(isDue: (one: Held) => boolean): void {
+    for (const one of this.#held.values().filter(isDue)) {
+      this.#held.delete(one)
+      one.release()
+    }
   }
 }

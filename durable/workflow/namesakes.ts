@@ -20,6 +20,9 @@ export class Namesakes {
   /** The names of the steps that have got the stored result of another branch. That is harmless unless the name repeats. */
   readonly #moved = new Set<string>()
 
+  /** The turns in which the code has called a step after such a wait. One alone leaves the order fixed. */
+  readonly #lateTurns = new Set<number>()
+
   constructor(watch: PromiseWatch) {
     this.#watch = watch
   }
@@ -32,9 +35,11 @@ export class Namesakes {
     const branch = currentBranch().join('.')
     const previous = this.#branches.get(name)
     if (branch !== '' && (stored?.branch ?? branch) !== branch) this.#moved.add(name)
+    if (this.#branches.size === 0) this.#lateTurns.clear()
+    if (this.#watch.isLate) this.#lateTurns.add(this.#watch.turn)
     if (hasBranches) this.#branches.set(name, branch)
     else this.#branches.clear()
-    const isConcurrent = hasBranches || this.#watch.isLate
+    const isConcurrent = this.#lateTurns.size > 1 && (hasBranches || this.#watch.isLate)
     const maySwap = isConcurrent && previous !== undefined && (branch === '' || branch !== previous)
     return { ...(branch !== '' && { branch }), maySwap, hasSwapped: numberOf(id) > 1 && this.#moved.has(name) }
   }

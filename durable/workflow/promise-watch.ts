@@ -1,5 +1,5 @@
 // Observes the promises of a workflow's code, to find races and rejections that nobody handles. A step cannot see either
-// from inside an async function. The hooks only observe, and are off while every run waits for an operation.
+// from inside an async function. The hooks only observe, and are on only while a workflow's code may run.
 import { nextTick } from 'node:process'
 import { promiseHooks } from 'node:v8'
 import { isError } from '../../node/errors/is-error.ts'
@@ -29,6 +29,8 @@ interface Watched {
   readonly promise: Promise<unknown>
   readonly watch: PromiseWatch
   readonly role: Role
+  /** The role at the start of its chain of `then`. */
+  readonly origin: Role
   /** The promise that it handles. */
   parent: Watched | undefined
   /** Set for `all` and `race`. */
@@ -36,6 +38,13 @@ interface Watched {
   handlers: number
   /** Counts settlements. It is 0 while the promise is pending. */
   settledAt: number
+}
+
+export interface DecidedRace {
+  /** False if the winner is a function, or a library's promise. */
+  readonly isWonByStep: boolean
+  /** Whether it now has a pending loser that nothing else awaits, and that is no timer or signal. */
+  readonly hasDroppedLoser: () => boolean
 }
 
 const watched = new WeakMap<object, Watched>()
@@ -49,6 +58,8 @@ let isIgnoring = false
 export class PromiseWatch {
   /** Whether the running code has waited for a timer or for I/O since it last got an answer. */
   isLate = false
+  /** Counts how often the code has come to rest. */
+  turn = 0
   /** Set if branches may be going on after a failure has ended their `Promise.all`. Their steps are then no mistake. */
   mayHaveStragglers = false
   /** The joins that have settled since the last answer. */
@@ -61,9 +72,17 @@ export class PromiseWatch {
   #scope: CancelScope | undefined
   #stopAtCancel: (() => void) | undefined
   #created: Watched[] = []
+  /** The inputs of each `Promise.all` that has rejected. */
+  #orphans: Watched[] = []
   #lastJoin: Watched | undefined
   #effects = 0
   #hasTick = false
+  readonly #onLateRace: () => void
+
+  /** @param onLateRace called if the code races steps that have ended. The first in the list would win. */
+  constructor(onLateRace: () => void) {
+    this.#onLateRace = onLateRace
+  }
 
   get hasOpenJoin(): boolean {
     return this.#joins.size > 0
@@ -78,10 +97,24 @@ export class PromiseWatch {
     return this.#ended.length > 0
   }
 
-  /** For each race that the last answer has decided, a test of whether it has a pending loser that nothing else awaits. */
-  get decidedRaces(): (() => boolean)[] {
-    const races = this.#ended.filter(({ role }) => role === 'race')
-    return races.map((race) => () => race.inputs!.some(({ settledAt, handlers }) => settledAt === 0 && handlers === 1))
+  /** The same for a join whose branches are not known. */
+  get followsUnknownJoin(): boolean {
+    return this.#ended.some(({ role }) => role !== 'all')
+  }
+
+  /** Whether a join is open, and no `Promise.all` has left a branch behind. */
+  get awaitsAllBranches(): boolean {
+    this.#orphans = this.#orphans.filter(isPending)
+    return this.hasOpenJoin && this.#orphans.length === 0
+  }
+
+  /** Those that the last answer has decided. */
+  get decidedRaces(): DecidedRace[] {
+    const inputsOfRaces = this.#ended.filter(({ role }) => role === 'race').map(({ inputs }) => inputs!)
+    return inputsOfRaces.map((inputs) => ({
+      isWonByStep: inputs.some((one) => !isPending(one) && one.origin === 'operation'),
+      hasDroppedLoser: () => inputs.some((one) => isPending(one) && one.handlers === 1 && one.origin !== 'custom'),
+    }))
   }
 
   /** Watches the code in the current scope. */
@@ -115,8 +148,9 @@ export class PromiseWatch {
     return this.#outerScope.run(work)
   }
 
-  /** Runs an effect, which never rejects. Code that a timer wakes meanwhile is not watched until it calls an operation. */
-  pauseFor<T>(effect: () => Promise<T>): Promise<T> {
+  /** Runs an effect, which never rejects. @param isStep keeps the hooks on if a timer may wake a branch meanwhile */
+  pauseFor<T>(effect: () => Promise<T>, isStep: boolean): Promise<T> {
+    if (isStep && this.#joins.values().some(({ role }) => role === 'custom')) return this.outside(effect)
     this.#effects += 1
     if (!this.#hasTick) this.#deactivate()
     return this.outside(async () => {
@@ -148,25 +182,43 @@ export class PromiseWatch {
 
   static #onSettled(this: void, promise: Promise<unknown>): void {
     const one = watched.get(promise)
-    if (one === undefined) return
+    if (one !== undefined) one.watch.#settle(one)
+  }
+
+  #settle(one: Watched): void {
+    const { parent, role, inputs } = one
     one.settledAt = ++settlements
-    // For `await value`, V8 wraps the value in a child of the function's own promise. That child is no handler.
-    if (one.parent?.settledAt === 0 && one === one.watch.#created.at(-1)) one.parent.handlers -= 1
     one.parent = undefined
-    if (one.role === 'all' && one.inputs!.some(({ settledAt }) => settledAt === 0)) one.watch.mayHaveStragglers = true
-    if (one.watch.#joins.delete(one)) one.watch.#ended.push(one)
+    // For `await value`, V8 wraps the value in a child of the function's own promise. That child is no handler.
+    if (parent !== undefined && isPending(parent)) {
+      parent.handlers -= 1
+      this.#created.push(parent)
+      this.#scheduleTick()
+    }
+    if (!this.#joins.delete(one)) return
+    this.#ended.push(one)
+    if (role !== 'all' || !inputs!.some(isPending)) return
+    this.#orphans = this.#orphans.concat(inputs!)
+    this.mayHaveStragglers = true
   }
 
   #add(promise: Promise<unknown>, parent: Watched | undefined, role: Role): void {
     const inputs = role === 'all' || role === 'race' ? [] : undefined
-    const one: Watched = { promise, watch: this, role, parent, inputs, handlers: 0, settledAt: 0 }
+    const origin = parent?.origin ?? role
+    const one: Watched = { promise, watch: this, role, origin, parent, inputs, handlers: 0, settledAt: 0 }
     watched.set(promise, one)
     this.#created.push(one)
     if (inputs !== undefined || role === 'custom') this.#joins.add(one)
     // Such a join handles its inputs right after its creation.
     if (parent === undefined || parent === this.#lastJoin) this.#lastJoin = inputs && one
-    else this.#lastJoin?.inputs!.push(parent)
+    else if (this.#lastJoin !== undefined) this.#addInput(this.#lastJoin, parent)
     this.#scheduleTick()
+  }
+
+  #addInput(join: Watched, input: Watched): void {
+    const { role, inputs } = join
+    if (role === 'race' && isPending(join) && isUnusedResult(input) && inputs!.some(isUnusedResult)) this.#onLateRace()
+    inputs!.push(input)
   }
 
   #activate(): void {
@@ -195,6 +247,7 @@ export class PromiseWatch {
     nextTick(() => {
       this.#hasTick = false
       this.isLate = true
+      this.turn += 1
       this.#catchRejections()
       if (this.#effects > 0) this.#deactivate()
     })
@@ -208,7 +261,7 @@ export class PromiseWatch {
     for (const one of this.#created.splice(0)) {
       if (one.handlers > 0 && one.role !== 'race' && one.role !== 'custom' && one.role !== 'relay') continue
       const onSettled = (): void => {
-        if (one.settledAt === 0) PromiseWatch.#onSettled(one.promise)
+        if (isPending(one)) this.#settle(one)
       }
       const onRejected = (error: unknown): void => {
         onSettled()
@@ -224,6 +277,15 @@ export class PromiseWatch {
     if (isError(error) && 'suppressed' in error && 'error' in error)
       for (const part of [error.error, error.suppressed]) this.#noteRelayed(part, at)
   }
+}
+
+function isPending({ settledAt }: Watched): boolean {
+  return settledAt === 0
+}
+
+/** Whether a race's input is a step that has ended, and that the code has not used before. */
+function isUnusedResult(one: Watched): boolean {
+  return one.origin === 'operation' && !isPending(one) && one.handlers === 1
 }
 
 function roleOf(creator: NodeJS.CallSite | undefined): Role {

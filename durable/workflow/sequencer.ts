@@ -17,7 +17,7 @@ import type { Replay } from './replay.ts'
 import { type Run, RUN_SCOPE } from './run.ts'
 import type { Member, StepGroup } from './step-group.ts'
 import type { StepCode } from './step.ts'
-import { Steps } from './steps.ts'
+import { RACE_CURE, Steps } from './steps.ts'
 
 const OVERLAP_CURE =
   'only steps can run together: await each wait in turn, give receive a list of names or a timeoutMs, and start concurrent children in one flow.nursery'
@@ -59,6 +59,7 @@ export class Sequencer {
       untilFree: () => this.#queue,
       run: (group) => this.#runSteps(group),
       misfit: (problem) => this.misfit(problem),
+      warn: (text) => effects.warn(text),
       onEnding: (ending) => this.#notePassed(ending),
       onAnswer: (member) => this.#noteAnswered(member),
       skipReplacement: (operation) => this.#skipReplacement(operation),
@@ -156,6 +157,13 @@ export class Sequencer {
     return this.#watch.outside(() => this.#effects.misfit(problem))
   }
 
+  /** A replay may go past such a race, because release 0.6.0 has done so. */
+  refuseLateRace(): void {
+    if (this.#replay.isBeforeOrderMark || this.#isHalted) return
+    const race = `a Promise.race or Promise.any${showCallSite(currentSite())}`
+    void this.misfit(`${race} comes after the wave in which its steps have ended: ${RACE_CURE}`)
+  }
+
   /** One branch's error ends the function. The others get `Cancelled` from their next steps, and can clean up. */
   async #untilCleanedUp(): Promise<void> {
     this.#steps.hasFunctionThrown = true
@@ -196,11 +204,11 @@ export class Sequencer {
 
   #runSteps(group: StepGroup): Promise<void> {
     this.#hasRunSteps = this.#effects.replay !== undefined
-    return this.#watch.pauseFor(() => this.#effects.runSteps(group, this.blocks))
+    return this.#watch.pauseFor(() => this.#effects.runSteps(group, this.blocks), true)
   }
 
   #perform(operation: Operation, blocks: readonly string[]): Promise<Ending> {
-    return this.#watch.pauseFor(() => this.#effects.perform(operation, blocks))
+    return this.#watch.pauseFor(() => this.#effects.perform(operation, blocks), false)
   }
 
   #halt(): void {

@@ -31,15 +31,25 @@ export class StepGroup {
   isAbandoned = false
   /** Set once it has begun to run. */
   isUnderWay = false
-  /** Set if a race is open. Its steps are then answered in the order of their ends. */
-  isRace = false
-  /** Set if a shield waits for it, which release 0.6.0 would begin at once. */
+  /** Set if a shield waits for it, and release 0.6.0 would begin that shield at another point. */
   holdsShield = false
   /** Set after a group of several. Its answers must then take a turn of the event loop, as they do in a replay. */
   followsBranches = false
   /** Both by `performance.now()`. */
   readonly #firstAt = performance.now()
   #lastAt = 0
+  readonly #isRacing: () => boolean
+  #isRace = false
+
+  constructor(isRacing: () => boolean) {
+    this.#isRacing = isRacing
+  }
+
+  /** Whether a race has been open at the end of one of its steps. They are then answered in the order of their ends. */
+  get isRace(): boolean {
+    this.#isRace ||= this.#isRacing()
+    return this.#isRace
+  }
 
   /** What a replay must know to gather the same steps. A step by itself needs none. */
   get mark(): GroupMark | undefined {

@@ -5,7 +5,7 @@ import { Cancelled } from '../../node/errors/errors.ts'
 import { currentBranch, showCallSite } from './call-site.ts'
 import { HeldShields } from './held-shields.ts'
 import type { Ending } from './journal.ts'
-import { afterMicrotasks, type PromiseWatch } from './promise-watch.ts'
+import { afterMicrotasks, type DecidedRace, type PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
 import { hasFailed, isShielded, type Member, StepGroup } from './step-group.ts'
 
@@ -14,12 +14,18 @@ const GATHER_MS = 1_000
 /** After the function has thrown, so many waves of steps throw `Cancelled`. Later steps never settle. @limit Internal */
 // A branch may catch every error and go on for ever.
 const MAX_CANCELLED_WAVES = 10
+/** A shield inside a branch waits for so many waves after a library's promise, which may have left steps behind. @limit Internal */
+const MAX_SHIELD_WAVES = 5
+
+export const RACE_CURE =
+  'race single steps right after their calls, or race children with flow.nursery(name, body, { first: true })'
 
 interface StepsHost {
   /** Resolves when the operations before a group have ended. */
   readonly untilFree: () => Promise<unknown>
   readonly run: (group: StepGroup) => Promise<void>
   readonly misfit: (problem: string) => Promise<never>
+  readonly warn: (text: string) => void
   readonly onEnding: (ending: Ending) => void
   /** Called for all steps of a wave before the code gets any of their answers. */
   readonly onAnswer: (member: Member) => void
@@ -43,10 +49,6 @@ export class Steps {
   #heldShields = new HeldShields()
   #gatherMs = GATHER_MS
   #lastWave = { hasBranches: false, hasFailure: false, isCancelled: false, isMarked: false }
-  /** Whether the running code has just got a failure, ahead of the rest of its wave. */
-  #isThrowing = false
-  /** Set from a failure that ends a join until one branch is left. Any shield may then be around running branches. */
-  #hasBrokenJoin = false
   #holdsShields = false
   #cancelledWaves = 0
   /** Counts the waits for a quiet turn, of which only the last acts. */
@@ -62,23 +64,23 @@ export class Steps {
     if (this.#cancelledWaves >= MAX_CANCELLED_WAVES && isCancellable(member)) return
     const group = this.group ?? this.#openGroup()
     group.add(member)
-    if (group.isUnderWay) void afterMicrotasks().then(() => this.#noteRace(group))
   }
 
   /**
-   * Returns a promise if a shield must wait until the other branches have no further step. `Promise.all` can reject while
-   * they go on, and clean-up must come after their effects.
+   * Returns a promise if a shield must wait. `Promise.all` can reject while its branches go on, and clean-up must come after
+   * all their effects. Branches that are still awaited get only one wave, because they may be waiting for the shield to stop them.
    */
   holdShield(): Promise<void> | undefined {
-    const { hasOpenJoin, followsJoin } = this.#watch
-    // A failed branch's own clean-up does not wait, or its failure could not stop the others.
-    if (this.#isThrowing && hasOpenJoin && !followsJoin && !this.#hasBrokenJoin) return undefined
+    const { followsJoin, followsUnknownJoin } = this.#watch
     if (!this.#holdsShields) {
       if (this.group === undefined || !this.#wouldOvertake(this.group)) return undefined
       this.group.holdsShield = true
     }
     const mayBeOuter = followsJoin && (this.#lastWave.isMarked || !this.#holdsShields)
-    const held = this.#heldShields.hold(mayBeOuter ? currentBranch().length : Infinity)
+    const held = this.#heldShields.hold(
+      mayBeOuter ? currentBranch().length : Infinity,
+      followsUnknownJoin ? MAX_SHIELD_WAVES : 1,
+    )
     void this.#releaseUnlessStepsFollow()
     return held
   }
@@ -86,7 +88,6 @@ export class Steps {
   /** Ends all holding, because the code has gone on to an operation that is no step. */
   releaseAll(): void {
     this.#holdsShields = false
-    this.#hasBrokenJoin = false
     while (this.#holdsAny) this.#releaseNext()
   }
 
@@ -108,7 +109,7 @@ export class Steps {
   }
 
   #openGroup(): StepGroup {
-    const group = new StepGroup()
+    const group = new StepGroup(() => this.#watch.isRacing)
     group.followsBranches = this.#lastWave.hasBranches
     this.group = group
     this.ended = this.#watch.outside(() => this.#complete(group))
@@ -138,11 +139,13 @@ export class Steps {
   }
 
   /** Waits until each branch has called its next step or has thrown. No step may begin while a failure is ending the function. */
-  async #letCodeGoOn({ members }: StepGroup): Promise<void> {
+  async #letCodeGoOn(group: StepGroup): Promise<void> {
     await this.answering
     await (this.#lastWave.hasFailure ? nextTurn() : afterMicrotasks())
     // After a cancel, only the steps of shields have effects.
-    if (!this.#lastWave.isCancelled || !this.#lastWave.isMarked || members.some(isShielded)) return
+    const hasNoEffect = this.#lastWave.isCancelled && this.#lastWave.isMarked && !group.members.some(isShielded)
+    const isRival = group.holdsShield && this.#watch.isRacing && this.#hasShieldInBranch
+    if (!hasNoEffect && !isRival) return
     this.#releaseNext()
     await afterMicrotasks()
   }
@@ -157,12 +160,8 @@ export class Steps {
 
   async #run(group: StepGroup): Promise<void> {
     group.isUnderWay = true
-    this.#noteRace(group)
+    group.holdsShield ||= this.#hasShieldInBranch
     await this.#host.run(group)
-  }
-
-  #noteRace(group: StepGroup): void {
-    group.isRace ||= this.#watch.isRacing
   }
 
   /** Waits until the code has asked for all steps of a stored group. Otherwise steps of one name could swap their results. */
@@ -191,55 +190,64 @@ export class Steps {
     const mayHaveOthers = last.hasBranches || last.hasFailure
     this.group = undefined
     this.#lastWave = last
-    this.#hasBrokenJoin &&= last.hasBranches
     this.#watch.mayHaveStragglers ||= last.hasBranches && last.hasFailure
     this.#holdsShields = last.isMarked ? mayHaveOthers || this.#holdsAny : mayHaveOthers && !last.isCancelled
     for (const member of members) {
       if (member.ending === undefined) this.add(member)
       else this.#host.onEnding(member.ending)
     }
+    if (last.isMarked && this.#hasShieldInBranch) {
+      // A wait in such a shield must let the other branches finish.
+      this.#watch.mayHaveStragglers = true
+      this.#heldShields.countWave()
+    }
     if (last.isMarked) this.answering = this.#answerInParts([...this.#heldFailures.splice(0), ...wave])
     else this.#answerUnmarked(wave)
     if (this.#holdsAny) void this.#releaseUnlessStepsFollow()
   }
 
-  /** Answers a race in the order of its ends, and any other wave with its failures first. The code acts on each part in turn. */
+  /**
+   * Answers a failure ahead of the successes that ended after it. Earlier ones go first, as in plain code, because a `catch`
+   * may undo only what it knows to have succeeded.
+   */
   async #answerInParts(wave: readonly Member[]): Promise<void> {
     for (const member of wave) this.#host.onAnswer(member)
-    if (wave.some(({ ending }) => ending!.group?.[3] === true)) await this.#answerRace(wave)
+    const byEnd = wave.toSorted((a, b) => (a.ending!.position ?? 0) - (b.ending!.position ?? 0))
+    if (wave.some(({ ending }) => ending!.group?.[3] === true)) await this.#answerRace(byEnd)
     else {
-      for (const failure of wave.filter(hasFailed)) await this.#answerPart([failure])
-      await this.#answerPart(wave.filter((member) => !hasFailed(member)))
+      const failures = byEnd.filter(hasFailed)
+      const earlier = new Set(failures.length === 0 ? wave : byEnd.slice(0, byEnd.indexOf(failures[0]!)))
+      await this.#answerPart(wave.filter((member) => earlier.has(member)))
+      await this.#answerPart([...failures, ...wave.filter((member) => !earlier.has(member) && !hasFailed(member))])
     }
     this.answering = undefined
   }
 
   /** Refuses a race whose loser was ahead, and has lost only because its next step had to wait for this wave. */
-  async #answerRace(wave: readonly Member[]): Promise<void> {
-    const doubtful: (() => boolean)[] = []
+  async #answerRace(byEnd: readonly Member[]): Promise<void> {
+    const doubtful: DecidedRace[] = []
     let delayed: Member | undefined
-    for (const member of wave.toSorted((a, b) => (a.ending!.position ?? 0) - (b.ending!.position ?? 0))) {
+    for (const member of byEnd) {
       const called = this.group?.members.length ?? 0
       await this.#answerPart([member])
       const { decidedRaces } = this.#watch
       if (decidedRaces.length === 0) delayed ??= this.group?.members[called]
       else if (delayed !== undefined) doubtful.push(...decidedRaces)
     }
-    if (this.#watch.isRacing || !doubtful.some((hasDroppedLoser) => hasDroppedLoser())) return
+    const unfair = doubtful.filter(({ hasDroppedLoser }) => hasDroppedLoser())
+    if (unfair.length === 0) return
     const { name, site } = delayed!.code
-    await this.#host.misfit(
-      `'${name}'${showCallSite(site)} is a further step of a branch in Promise.race or Promise.any, and has had to wait for the winner: make each branch one step, or race children with flow.nursery(name, body, { first: true })`,
-    )
+    const text = `has delayed the step '${name}'${showCallSite(site)} until the end of a Promise.race or Promise.any, which its branch may have lost for that reason: ${RACE_CURE}`
+    // Libraries race whole functions to limit how many run. Any winner is right then.
+    if (unfair.some(({ isWonByStep }) => isWonByStep)) await this.#host.misfit(`it ${text}`)
+    else this.#host.warn(text)
   }
 
   async #answerPart(part: readonly Member[]): Promise<void> {
     if (part.length === 0) return
-    this.#isThrowing = hasFailed(part[0]!)
     this.#watch.noteAnswer()
     for (const { answer, ending } of part) answer(ending!)
     await afterMicrotasks()
-    this.#hasBrokenJoin ||= this.#isThrowing && this.#watch.followsJoin
-    this.#isThrowing = false
   }
 
   /** Only release 0.6.0 leaves a wave unmarked that has both successes and failures. */
@@ -255,6 +263,10 @@ export class Steps {
       this.#host.onAnswer(member)
       member.answer(member.ending!)
     }
+  }
+
+  get #hasShieldInBranch(): boolean {
+    return this.#heldShields.size > 0 && this.#watch.awaitsAllBranches
   }
 
   get #holdsAny(): boolean {

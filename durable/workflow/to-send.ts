@@ -3,7 +3,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isError } from '../../node/errors/is-error.ts'
 import { mapErrors } from '../../rpc/codec/error-codec.ts'
 import { setOwn } from '../../rpc/codec/set-own.ts'
-import { CONVERSIONS, isInstance, membersOf } from './is-client.ts'
+import { isInstance, membersOf } from './is-client.ts'
 import { emptyLike, hiddenFields, isCollection, isContainer, partsOf } from './result-copier.ts'
 import { getterNames, hiddenNames, losses, namesOf } from './step-result.ts'
 
@@ -64,13 +64,18 @@ export function checkWhole(args: readonly unknown[], what: string): void {
   }
 }
 
-/** Whether an object stands for a text or a number, or has only private fields. */
+/** Whether an object stands for a text or a number, or has private fields. */
 function needsMethods(part: object): boolean {
   if (isCollection(part)) return false
   const members = membersOf(part)
-  if (isRestoredList(part) || (isInstance(part) && members.size > 0 && namesOf(part).length === 0)) return true
-  if (members.has('toJSON')) return !isContainer(jsonOf(part))
-  return [...CONVERSIONS].some((key) => members.has(key) && typeof Reflect.get(part, key) === 'function')
+  const names = namesOf(part)
+  const hasPrivateFields = (): boolean => names.length === 0 || String(part.constructor).includes('this.#')
+  if (isRestoredList(part) || (isInstance(part) && members.size > 0 && hasPrivateFields())) return true
+  const hasMethod = (key: string): boolean => members.has(key) && typeof Reflect.get(part, key) === 'function'
+  const json = hasMethod('toJSON') ? jsonOf(part) : {}
+  if (!isContainer(json)) return true
+  // A model may have a text for logs. Its JSON shows that its fields are its value.
+  return (hasMethod('toString') || hasMethod('valueOf')) && !names.some((name) => name in json)
 }
 
 function needsCopy(part: object): boolean {

@@ -112,11 +112,13 @@ export async function compareWithPlainCode(random: Rng, count: number): Promise<
     })
     const further = seen.filter((place) => !plain.seen.includes(place) && place !== 'failed')
     const byPool = Map.groupBy(further, (place) => place.replace(/ item \d+$/, ''))
+    // A worker's shield waits for one wave before it passes the failure on.
+    const waves = part.type === 'pool' && part.cleansUp ? 2 : 1
     const facts = {
       result: end.error instanceof RangeError ? 'failed' : (end.problem ?? end.result),
       swapped,
       repeated: seen.length - new Set(seen).size,
-      beyondOneWave: [...byPool.values()].filter(({ length }) => length > WORKERS),
+      beyondOneWave: [...byPool.values()].filter(({ length }) => length > waves * WORKERS),
       afterCleanUp: seen.includes('failed') ? seen.slice(seen.indexOf('failed') + 1) : [],
     }
     expect(facts, `the program ${JSON.stringify({ catches, part })}`).toEqual({

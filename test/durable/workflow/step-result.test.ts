@@ -375,6 +375,7 @@ class Decimal {
 test.each<[string, () => unknown]>([
   ['a text', () => new Decimal()],
   ['a text as JSON', () => Object.assign(Object.create({ toJSON: () => '1.50' }) as object, { cents: 150 })],
+  ['a text inside its JSON', () => Object.assign(new Decimal(), { toJSON: () => ({ $decimal: '1.50' }) })],
   ['private fields', () => new Box(1)],
 ])('another run cannot get an object that stands for %s', (_, make) => {
   for (const total of [make(), stored(make())])

@@ -40,16 +40,38 @@ async function nested<T>(depth: number, call: () => Promise<T>): Promise<T> {
 }
 
 describe('a failure', () => {
-  test("reaches the code before its wave's successes, however deep it is", async () => {
-    const results = await runAndReplay(
-      witness().play(async (step) => {
-        const seen: string[] = []
-        const note = (value: unknown) => seen.push(String(value))
-        await Promise.all([step('a').then(note), nested(20, () => step('Slow')).catch(note), step('b').then(note)])
-        return seen.join()
-      }),
-    )
-    expect(results).toEqual(['RangeError: no,a,b', 'RangeError: no,a,b'])
+  test("reaches the code before its wave's later successes, and before any further step", async () => {
+    const { ran, play } = witness()
+    const program: Program = async (step) => {
+      const seen: string[] = []
+      const note = (value: unknown) => seen.push(String(value))
+      await Promise.all([
+        step('slow').then((name) => (note(name) === 1 ? step('ship') : '')),
+        step('Check').catch(note),
+      ])
+      return seen.join()
+    }
+    expect([await runAndReplay(play(program)), ran]).toEqual([
+      range(2).map(() => 'RangeError: no,slow'),
+      ['Check', 'slow'],
+    ])
+  })
+
+  test.each<[string, number, string]>([
+    ['charge', 20, 'Slow'],
+    ['slow charge', 0, 'Reserve'],
+  ])("lets its catch know of the wave's %s", async (charge, depth, reserve) => {
+    const { ran, play } = witness()
+    const program: Program = async (step, flow) => {
+      const charged: string[] = []
+      const branches = [
+        nested(depth, () => step(charge)).then((name) => charged.push(name)),
+        nested(0, () => step(reserve)),
+      ]
+      await Promise.all(branches).catch(() => (charged.length > 0 ? flow.shield(() => step('refund')) : ''))
+    }
+    await runAndReplay(play(program))
+    expect(ran.at(-1)).toBe('refund')
   })
 
   test.each<[string, (step: Do) => Promise<unknown>]>([
@@ -106,6 +128,19 @@ describe('a shield', () => {
     expect(ran).toEqual(['book', 'undo'])
   })
 
+  test('waits only one wave for a branch that goes on until the shield has ended', async () => {
+    const { ran, play } = witness()
+    const program: Program = async (step, flow) => {
+      const ended: string[] = []
+      const poll = async () => {
+        while (ended.length === 0) await step('poll')
+      }
+      await Promise.all([poll(), flow.shield(() => step('commit').then((name) => ended.push(name)))])
+    }
+    await runAndReplay(play(program))
+    expect(ran.slice(0, 3).toSorted()).toEqual(['commit', 'poll', 'poll'])
+  })
+
   test('runs together with those that begin beside it', async () => {
     const { ran, play } = witness()
     await runAndReplay(play((step, flow) => Promise.all(['slow', 'a'].map((name) => flow.shield(() => step(name))))))
@@ -120,6 +155,13 @@ describe('a race', () => {
     ['wrapped steps', (step) => Promise.race([nested(1, () => step('slow')), nested(9, () => step('quick'))]), 'quick'],
     ['a loser that fails', (step) => Promise.race([nested(1, () => step('Slow')), step('quick')]), 'quick'],
     ['a winner that fails', (step) => Promise.race([step('slow'), step('Quick')]).catch(String), 'RangeError: no'],
+    ['a shield', (step, flow) => Promise.race([step('slow'), flow.shield(() => step('quick'))]), 'quick'],
+    [
+      'a signal, beside a longer branch,',
+      async (step) =>
+        (await Promise.all([Promise.race([step('slow'), new Promise(() => {})]), step('a').then(() => step('b'))]))[0],
+      'slow',
+    ],
     ['an iterator', (step) => Promise.race(['slow', 'quick'].values().map(step)), 'quick'],
   ])('with %s gives the step that ended first, also in a replay', async (_, program, winner) => {
     expect(await runAndReplay(witness().play(program))).toEqual([winner, winner])
@@ -132,6 +174,15 @@ describe('a race', () => {
     const { problem } = await endOf(play(program), 'stuck')
     expect(problem).toMatch(/'capture' \(waves\.test\.ts\S*:\d+\).*first: true/)
     expect(ran).toEqual(['authorize', 'slow'])
+  })
+
+  test('is stuck if it begins after the wave of its steps', async () => {
+    const program: Program = async (step) => {
+      const rivals = [step('slow'), step('quick')]
+      await step('log')
+      return await Promise.race(rivals)
+    }
+    expect((await endOf(witness().play(program), 'stuck')).problem).toMatch(/race.*\(waves\.test.*first: true/)
   })
 
   test('that only limits how many uneven tasks run keeps their results apart', async () => {
@@ -163,6 +214,12 @@ describe('a failure that nothing awaits', () => {
     ['a restart', forget, (flow) => flow.restart()],
     ['a return, without a function around the step', (step) => void step('Pay'), () => {}],
     ['a return, after Array.fromAsync', (step) => void nested(0, () => Array.fromAsync(['Pay'], step)), () => {}],
+    // oxlint-disable-next-line unicorn/no-thenable
+    [
+      'a return, after a thenable',
+      (step) => void (async () => await step(await { then: (give: (name: string) => void) => give('Pay') }))(),
+      () => {},
+    ],
     ['a return, after a finally', (step) => void step('Pay').finally(() => step('log')), () => {}],
     [
       'a return, after an await of a value',
