@@ -1,6 +1,7 @@
 // Applies a workflow's `changes.removed` and `changes.renamed` to one run.
-import { baseNameOf, nameOf } from '../kind/run-names.ts'
+import { baseNameOf, nameOf, quoteName } from '../kind/run-names.ts'
 import type { Definition } from '../kind/workflow-definition.ts'
+import type { Operation } from './operation-types.ts'
 import { awaitedNames, isDelayed, type Run } from './run.ts'
 
 export function isRemoved({ removed }: Definition, id: string): boolean {
@@ -10,6 +11,18 @@ export function isRemoved({ removed }: Definition, id: string): boolean {
 /** Whether a run waits for something that has left the code. */
 export function waitsInVain(definition: Definition, run: Run): boolean {
   return run.status === 'waiting' && !isDelayed(run) && isRemoved(definition, run.wait.id)
+}
+
+/** Returns a warning if a run's next operation is an added wait in the place of the removed one that it has begun. */
+export function describeNewWait(definition: Definition, { wait }: Run, next: Operation): string | undefined {
+  if (wait === undefined || !isRemoved(definition, wait.id) || !definition.added.has(nameOf(next.id))) return undefined
+  if (![wait, next].every(({ type }) => type === 'sleep' || type === 'receive')) return undefined
+  const [old, name] = [quoteName(wait.id), quoteName(next.id)]
+  const cure =
+    wait.type === next.type
+      ? `declare changes: { renamed: { ${old}: ${name} } } instead`
+      : 'wait until a date that is computed from flow.now()'
+  return `would wait anew, because the added ${name} takes the place of the removed ${old}. To count the time that has passed, ${cure}`
 }
 
 /** Stores at a run's start which names had left the code by then. */

@@ -1,16 +1,18 @@
 // Replays a run up to its first effect, which is not performed: no step runs, and nothing is stored.
 import type { Kind } from '../kind/kind.ts'
 import { pathOf } from '../store/format.ts'
+import { describeNewWait } from './changes.ts'
 import { type Effects, never } from './effects.ts'
 import { Execution } from './flow.ts'
 import { Journal, type LoadTimer, PageMissing } from './journal.ts'
 import type { FoundRun } from './run-finder.ts'
 
-/** Returns why the code of `kind` does not fit a run, if it does not. */
+/** Returns why the code of `kind` does not fit a run, if it does not. @param warn gets the rest of a sentence that begins with the run */
 export async function dryReplay(
   loadTimer: LoadTimer,
   kind: Kind,
   { key, run }: Pick<FoundRun, 'key' | 'run'>,
+  warn?: (text: string) => void,
 ): Promise<string | undefined> {
   const journal = new Journal(loadTimer, pathOf(kind.name, key))
   try {
@@ -27,7 +29,11 @@ export async function dryReplay(
   }
   const fits = async (): Promise<never> => await stop()
   const effects: Effects = {
-    perform: fits,
+    async perform(operation) {
+      const warning = describeNewWait(kind.workflow!, run, operation)
+      if (warning !== undefined) warn?.(warning)
+      return await fits()
+    },
     runSteps: fits,
     finish: fits,
     restart: fits,

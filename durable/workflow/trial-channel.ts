@@ -14,10 +14,14 @@ export interface ReplayedRun {
   readonly key: string
   /** Why the code does not fit it. */
   readonly problem?: string | undefined
+  /** The rest of a sentence that begins with the run. */
+  readonly warning?: string | undefined
 }
 
 export interface OfferedWorkflow {
   readonly name: string
+  /** Release 0.6.0 lacks it, and replays only a sample. */
+  readonly readsAll?: true
   /** Replays open runs without effects. @param from the URLs of modules from which the store's driver is also resolved */
   replay(store: string, from: readonly string[]): AsyncIterable<ReplayedRun>
 }
@@ -30,6 +34,7 @@ export function offerToCheck(kind: Kind): void {
   if (!isBeingChecked()) return
   const offered: OfferedWorkflow = {
     name: kind.name,
+    readsAll: true,
     async *replay(store, from) {
       const { replayStoredRuns } = await import('./trial-store.ts')
       yield* replayStoredRuns(kind, store, from)

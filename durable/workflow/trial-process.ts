@@ -15,14 +15,15 @@ export interface CheckRequest {
   readonly store: string
   /** The URLs of modules from which the store's driver is also resolved. */
   readonly from: readonly string[]
-  /** Those whose runs are replayed, if the program has them. */
+  /** Those that are known to have open runs. */
   readonly workflows: readonly string[]
+  readonly except: readonly string[]
 }
 
 export type CheckNews =
   | { readonly type: 'loaded'; readonly workflows: readonly string[] }
   | ({ readonly type: 'replayed'; readonly workflow: string } & ReplayedRun)
-  | { readonly type: 'checked'; readonly workflow: string }
+  | { readonly type: 'checked'; readonly workflow: string; readonly hasReadAll: boolean }
   | { readonly type: 'done' }
 
 process.once('disconnect', () => process.exit(1))
@@ -34,13 +35,13 @@ function exitWith(error: unknown): void {
   process.stderr.write(`${inspect(error)}\n`, () => process.exit(1))
 }
 
-async function check({ file, store, from, workflows }: CheckRequest): Promise<void> {
+async function check({ file, store, from, workflows, except }: CheckRequest): Promise<void> {
   const offered = await loadProgram(file, workflows)
   await report({ type: 'loaded', workflows: [...offered.keys()] })
-  for (const workflow of workflows.filter((name) => offered.has(name))) {
+  for (const workflow of offered.keys().filter((name) => !except.includes(name))) {
     for await (const run of offered.get(workflow)!.replay(store, from))
       await report({ type: 'replayed', workflow, ...run })
-    await report({ type: 'checked', workflow })
+    await report({ type: 'checked', workflow, hasReadAll: offered.get(workflow)!.readsAll === true })
   }
   await report({ type: 'done' })
 }

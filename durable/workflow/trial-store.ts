@@ -1,11 +1,10 @@
 // Replays open runs for `greenroom runs check`. It needs no replica, and only reads the store.
-import { chooseIndex } from '../fields/choose-index.ts'
 import { readDeclaration } from '../fields/declaration.ts'
 import { readQuery } from '../fields/read-query.ts'
 import { loadRows } from '../fields/stale-rows.ts'
 import type { Kind } from '../kind/kind.ts'
-import type { EntityQuery } from '../kind/query-types.ts'
-import { splitPath, STORE_PAGE } from '../store/format.ts'
+import { OPEN_STATUSES } from '../kind/run-state.ts'
+import { pathOf, splitPath, STORE_PAGE } from '../store/format.ts'
 import { RUN_INDEXES } from '../store/index-use.ts'
 import { openStore } from '../store/open-store.ts'
 import type { StoreQuery } from '../store/store-queries.ts'
@@ -14,51 +13,58 @@ import { dryReplay } from './dry-replay.ts'
 import type { LoadTimer } from './journal.ts'
 import { decodeRun } from './local-calls.ts'
 import type { FoundRun } from './run-finder.ts'
+import { isOpen } from './run.ts'
 import type { ReplayedRun } from './trial-channel.ts'
-import { sampleOpenRuns } from './trial-sample.ts'
-
-/** Besides a trial's sample, `runs check` replays up to this many of the newest runs of each status. @limit Internal */
-const NEWEST_CHECKED_RUNS = 200
-/** A run that is stuck already blocks no deploy. */
-const CHECKED_STATUSES = ['queued', 'running', 'waiting']
 
 /** @throws StoreFailed */
 export async function* replayStoredRuns(kind: Kind, url: string, from: readonly string[]): AsyncGenerator<ReplayedRun> {
   await using store = await openStore(url, { from: [kind.meta.url, ...from], create: false })
-  const loadTimer: LoadTimer = async ({ path, name }) => (await store.load([{ path, timer: name }]))[0]!.timer
   const replayed = new Set<string>()
-  for await (const found of chooseRuns(store, kind.name)) {
-    if (replayed.has(found.key) || !CHECKED_STATUSES.includes(found.run.status)) continue
+  for await (const found of findRuns(store, kind.name)) {
+    if (replayed.has(found.key) || !isOpen(found.run)) continue
     replayed.add(found.key)
-    yield { key: found.key, problem: await dryReplay(loadTimer, kind, found) }
+    yield await replay(store, kind, found)
   }
 }
 
-/** Yields a sample of the rows that have fields, and all rows that lack them, as after an import. Some may come twice. */
-async function* chooseRuns(store: Store, workflow: string): AsyncGenerator<FoundRun> {
+async function replay(store: Store, kind: Kind, { key, run }: FoundRun): Promise<ReplayedRun> {
+  let lacksPage = false
+  const loadTimer: LoadTimer = async ({ path, name }) => {
+    const { timer } = (await store.load([{ path, timer: name }]))[0]!
+    lacksPage ||= timer === undefined
+    return timer
+  }
+  const warnings: string[] = []
+  let problem = await dryReplay(loadTimer, kind, { key, run }, (text) => warnings.push(text))
+  if (lacksPage) {
+    // It may have restarted, or ended and been deleted.
+    const latest = decodeRun((await store.load([{ path: pathOf(kind.name, key) }]))[0]!.state)
+    if (latest.id !== run.id) return isOpen(latest) ? await replay(store, kind, { key, run: latest }) : { key }
+    problem = 'a page of its journal is not in the store'
+  }
+  // A run that is stuck already blocks no deploy.
+  if (run.status === 'stuck' && problem !== undefined) return { key, warning: `would stay stuck, because ${problem}` }
+  return { key, problem, warning: warnings[0] }
+}
+
+/** Yields all open runs, and the rows that lack fields, as after an import. Some may come twice. */
+async function* findRuns(store: Store, workflow: string): AsyncGenerator<FoundRun> {
   const { declaration } = await readDeclaration(store, workflow)
   if (declaration === undefined) return yield* listRuns(store, workflow)
-  const { version } = declaration
-  const find = async function* (options: EntityQuery): AsyncGenerator<FoundRun> {
-    const { rows } = await store.queryByFields!(queryOf(workflow, version, options))
-    yield* rows.map(asFoundRun)
-  }
-  yield* sampleOpenRuns(find)
-  for (const status of CHECKED_STATUSES)
-    yield* find({ where: { status }, orderBy: { startedAt: 'desc' }, limit: NEWEST_CHECKED_RUNS })
-  const { stale } = await store.queryByFields!(queryOf(workflow, version, { where: { status: 'stuck' } }))
-  if (stale.length >= STORE_PAGE) return yield* listRuns(store, workflow)
-  for await (const row of loadRows(store, stale)) yield asFoundRun(row)
-}
-
-function queryOf(workflow: string, version: number, options: EntityQuery): StoreQuery {
-  const query = readQuery(workflow, options)
-  return {
-    ...query,
-    version,
+  // One query for all statuses misses no run that changes its status meanwhile.
+  const query: StoreQuery = {
+    ...readQuery(workflow, { where: { status: { in: OPEN_STATUSES } }, orderBy: { startedAt: 'desc' } }),
+    version: declaration.version,
     acceptsAnyVersion: true,
-    index: chooseIndex(RUN_INDEXES, query),
-    limit: options.limit ?? 0,
+    index: RUN_INDEXES[0],
+    limit: STORE_PAGE,
+  }
+  let page = await store.queryByFields!(query)
+  if (page.stale.length >= STORE_PAGE) return yield* listRuns(store, workflow)
+  for await (const row of loadRows(store, page.stale)) yield asFoundRun(row)
+  while (page.rows.length > 0) {
+    yield* page.rows.map(asFoundRun)
+    page = await store.queryByFields!({ ...query, after: page.rows.at(-1) })
   }
 }
 

@@ -17,34 +17,38 @@ interface RunSource {
   readonly loadTimer: LoadTimer
 }
 
-/** Returns a warning if the check is incomplete, and logs it. @throws GreenroomError `RUNS_DO_NOT_FIT`, or StoreFailed */
+/** Returns a warning if the check is incomplete or a wait would begin anew, and logs it. @throws GreenroomError `RUNS_DO_NOT_FIT`, or StoreFailed */
 export async function checkOpenRuns(runs: RunSource): Promise<string | undefined> {
   if (!runs.finder.canFind) return warn('open runs were not checked, because the store cannot run queries')
-  const { misfits, isComplete } = await replaySample(runs)
+  const { misfits, warnings } = await replaySample(runs)
   if (misfits.size > 0) throw misfitError(misfits)
-  if (isComplete) return undefined
-  return warn(`only some open runs could be checked in ${TRIAL_REPLAY_MS} ms: 'greenroom runs check' can take longer`)
+  return warnings.length === 0 ? undefined : warn(warnings.join('; '))
 }
 
 /** `misfits` names one run for each problem. */
 async function replaySample({
   finder,
   loadTimer,
-}: RunSource): Promise<{ misfits: Map<string, string>; isComplete: boolean }> {
+}: RunSource): Promise<{ misfits: Map<string, string>; warnings: string[] }> {
   const scope = new CancelScope(currentScope())
   const misfits = new Map<string, string>()
+  const warnings = new Set<string>()
   const replayAll = async (): Promise<true> => {
     for (const kind of finder.workflows)
       for await (const found of sampleOpenRuns((query) => finder.find(kind, query))) {
         scope.throwIfCancelled()
-        const problem = await dryReplay(loadTimer, kind, found)
+        const problem = await dryReplay(loadTimer, kind, found, (text) => warnings.add(`runs of ${kind.name} ${text}`))
         if (problem !== undefined) misfits.set(problem, `the run ${JSON.stringify(found.key)} of ${kind.name}`)
       }
     return true
   }
   try {
     const hasEnded = await waitAtMost(TRIAL_REPLAY_MS, scope.run(replayAll), { scopes: [scope] })
-    return { misfits, isComplete: hasEnded === true }
+    if (hasEnded !== true)
+      warnings.add(
+        `only some open runs could be checked in ${TRIAL_REPLAY_MS} ms: 'greenroom runs check' can take longer`,
+      )
+    return { misfits, warnings: [...warnings] }
   } finally {
     scope.cancel('the check of open runs is over')
     scope.close()

@@ -11,18 +11,21 @@ import type { RunsOptions } from './declare.ts'
 const RUN_CHECK_MS = 60_000
 /** Different problems that `runs check` names for one workflow. It counts all. @limit Internal */
 const MAX_NAMED_PROBLEMS = 5
+/** A program with release 0.6.0 replays this many runs of each status. */
+const OLD_SAMPLE = 200
 
 /** One workflow, as `--json` prints it. */
 interface CheckRow {
   readonly workflow: string
-  /** `missing`: the program lacks it. `incomplete`: the time was too short. */
+  /** `missing`: the program lacks it. `incomplete`: not all runs were read. */
   verdict: 'fits' | 'misfit' | 'missing' | 'incomplete'
   readonly open: number
-  /** Open runs that are stuck already. They are not replayed. */
+  /** Open runs that are stuck already. One that would stay so is only a warning. */
   readonly stuck: number
   replayed: number
   misfits: number
   readonly problems: { readonly key: string; readonly problem: string }[]
+  readonly warnings: { readonly key: string; readonly warning: string }[]
 }
 
 const COLUMNS: readonly Column<CheckRow>[] = [
@@ -44,7 +47,7 @@ export async function checkRuns(given: string, options: RunsOptions['check']): P
     const open = await findOpenRuns(store, isWanted)
     const { url, from } = await chooseStore(options, false)
     const findings = new Findings(open)
-    const request = { file, store: url, from, workflows: open.map(({ workflow }) => workflow) }
+    const request = { file, store: url, from, except, workflows: open.map(({ workflow }) => workflow) }
     await checkProgram(request, timeout, (news) => findings.take(news))
     if (!findings.isLoaded) throw timeOver(`${file} has not loaded within ${timeout} ms, so no run was checked`)
     if (findings.rows.length === 0 && except.length === 0)
@@ -53,15 +56,18 @@ export async function checkRuns(given: string, options: RunsOptions['check']): P
     const rows = findings.rows.filter(({ workflow }) => isWanted(workflow))
     if (output.json) for (const row of rows) await output.item(row)
     else await output.table(COLUMNS, rows)
-    requireFit(rows, timeout)
-    for (const { workflow } of open.filter(({ isPartial }) => isPartial))
-      output.note(`warning: ${visible(workflow)} may have more open runs than could be counted`)
+    for (const { workflow, warnings } of output.json ? [] : rows)
+      for (const { key, warning } of warnings)
+        output.note(visible(`warning: the run ${JSON.stringify(key)} of ${workflow} ${warning}`))
+    requireFit(rows, timeout, findings.isSample)
   })
 }
 
 /** Collects what the program's process reports. */
 class Findings {
   isLoaded = false
+  /** Set if the program's release has left runs out. */
+  isSample = false
   /** By workflow. */
   readonly #rows = new Map<string, CheckRow>()
 
@@ -77,7 +83,7 @@ class Findings {
   take(news: CheckNews): void {
     if (news.type === 'loaded') this.#noteLoaded(news.workflows)
     if (news.type === 'replayed') this.#noteReplayed(news)
-    if (news.type === 'checked') this.#noteChecked(news.workflow)
+    if (news.type === 'checked') this.#noteChecked(news)
   }
 
   #noteLoaded(workflows: readonly string[]): void {
@@ -89,9 +95,12 @@ class Findings {
     }
   }
 
-  #noteReplayed({ workflow, key, problem }: Extract<CheckNews, { type: 'replayed' }>): void {
+  #noteReplayed({ workflow, key, problem, warning }: Extract<CheckNews, { type: 'replayed' }>): void {
     const row = this.#rows.get(workflow)!
     row.replayed += 1
+    const hasRoom = row.warnings.length < MAX_NAMED_PROBLEMS
+    if (warning !== undefined && hasRoom && row.warnings.every((named) => named.warning !== warning))
+      row.warnings.push({ key, warning })
     if (problem === undefined) return
     row.verdict = 'misfit'
     row.misfits += 1
@@ -99,21 +108,26 @@ class Findings {
     if (isNew && row.problems.length < MAX_NAMED_PROBLEMS) row.problems.push({ key, problem })
   }
 
-  #noteChecked(workflow: string): void {
+  #noteChecked({ workflow, hasReadAll }: Extract<CheckNews, { type: 'checked' }>): void {
     const row = this.#rows.get(workflow)!
-    if (row.misfits === 0) row.verdict = 'fits'
+    if (!hasReadAll && row.replayed >= OLD_SAMPLE && row.replayed < row.open - row.stuck) this.isSample = true
+    else if (row.misfits === 0) row.verdict = 'fits'
   }
 }
 
 function emptyRow(workflow: string): CheckRow {
-  return { workflow, verdict: 'fits', open: 0, stuck: 0, replayed: 0, misfits: 0, problems: [] }
+  return { workflow, verdict: 'incomplete', open: 0, stuck: 0, replayed: 0, misfits: 0, problems: [], warnings: [] }
 }
 
-/** @throws CommandError `RUNS_DO_NOT_FIT`, or `DEADLINE_EXCEEDED` if the check is incomplete */
-function requireFit(rows: readonly CheckRow[], timeoutMs: number): void {
+/** @throws CommandError `RUNS_DO_NOT_FIT`, or `NO_PROGRAM` or `DEADLINE_EXCEEDED` if the check is incomplete */
+function requireFit(rows: readonly CheckRow[], timeoutMs: number, isSample: boolean): void {
   const faults = rows.flatMap(describeFaults)
   if (faults.length > 0) throw new CommandError('RUNS_DO_NOT_FIT', EXIT.failed, faults.map(visible).join('\n'))
   const unfinished = rows.filter(({ verdict }) => verdict === 'incomplete').map(({ workflow }) => workflow)
+  if (isSample)
+    throw noProgram(
+      `the program's greenroom 0.6.0 has read only some runs of ${unfinished.join(', ')}: upgrade it in that project`,
+    )
   if (unfinished.length > 0)
     throw timeOver(`the check of ${unfinished.join(', ')} has not ended within ${timeoutMs} ms`)
 }

@@ -4,20 +4,19 @@ import { expect, test } from 'vitest'
 import { command } from '../../deploy/support.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { ChangingShop } from './changing-shop.ts'
-import { declare, serve, until } from './support.ts'
+import { declare, range, serve, until } from './support.ts'
 
 const folder = useRuntimeDir()
 
-/** A store with three waiting runs of `order`, and a live replica. */
-async function withOpenRuns() {
+/** A store with waiting runs of `order`, and a live replica. */
+async function withOpenRuns(count = 3, wait = 'approval') {
   const database = join(folder.path, 'shop.db')
   const store = `sqlite:${database}`
-  const order = declare('order', async (flow) => [await flow.step('charge', () => {}), await flow.receive('approval')])
+  const order = declare('order', async (flow) => [await flow.step('charge', () => {}), await flow.receive(wait)])
   const { act, mesh } = await serve([order], { store })
-  for (const key of ['1', '2', '3']) {
-    await act(() => order.get(key).start())
-    await act(() => until(order.get(key), 'waiting'))
-  }
+  const runs = range(count).map((at) => order.get(`${at + 1}`))
+  await act(() => Promise.all(runs.map((run) => run.start())))
+  for (const run of runs) await act(() => until(run, 'waiting'))
   const check = async (code: number, ...args: string[]) => {
     const { stdout, stderr } = await command(code, 'runs', 'check', '--store', store, '--json', ...args)
     const rows = JSON.parse(`[${stdout.split('\n').join()}]`) as unknown[]
@@ -42,10 +41,26 @@ test('runs check replays with a main program and no replica, and neither starts 
 test('runs check fails on a misfit and says what to declare, and lets no server listen', async () => {
   const { shop, check } = await withOpenRuns()
   expect(await check(1, shop.write({ order: ['fraud', 'charge'] }, { main: 'listen' }))).toMatchObject({
-    rows: [{ verdict: 'misfit', misfits: 3, problems: [{ key: '1' }] }],
+    rows: [{ verdict: 'misfit', misfits: 3, problems: [{ key: expect.any(String) }] }],
     error: { code: 'RUNS_DO_NOT_FIT', message: expect.stringContaining("added: { 'fraud'") },
   })
   expect(shop.effects()).toEqual([])
+})
+
+test('runs check reads every open run, also past a page of the store', async () => {
+  const { shop, check } = await withOpenRuns(1_010)
+  expect((await check(0, shop.write({ order: ['charge'] }))).rows).toMatchObject([{ replayed: 1_010, warnings: [] }])
+})
+
+test('runs check warns of a wait that is removed and added in one place, and not of one that is only removed', async () => {
+  const { shop, check } = await withOpenRuns(3, 'ok')
+  const rowsWith = async (added: Record<string, null>, ...steps: string[]) =>
+    (await check(0, shop.write({ order: ['charge', ...steps] }, { changes: { added, removed: ['ok'] } }))).rows
+  expect(await rowsWith({ approval: null })).toMatchObject([
+    { verdict: 'fits', warnings: [{ warning: expect.stringContaining("renamed: { 'ok': 'approval' }") }] },
+  ])
+  expect(await rowsWith({ sleep: null }, 'sleep')).toMatchObject([{ warnings: [{}] }])
+  expect(await rowsWith({})).toMatchObject([{ warnings: [] }])
 })
 
 test('runs check fails if the program lacks a workflow with open runs, unless --except names it', async () => {
