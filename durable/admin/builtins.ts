@@ -2,10 +2,18 @@
 import { showActor } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { Need } from '../../rpc/access/needs.ts'
-import { defineBuiltin, orElse, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
+import {
+  askStream,
+  defineBuiltin,
+  orElse,
+  isTrue,
+  returns,
+  rightTo,
+  unchecked,
+} from '../../rpc/functions/define-builtin.ts'
 import type { Reply } from '../kind/protocol.ts'
 import type { Erased, EraseOptions } from '../kind/query-types.ts'
-import type { RetryAnswer } from '../workflow/retry/retry-types.ts'
+import type { RetryAnswer, RetryFlags } from '../workflow/retry/retry-types.ts'
 import type { BlockedStep } from '../workflow/self-waits.ts'
 import type { WorkflowCounts } from '../workflow/stored-workflows.ts'
 import { MAX_TREE_ROWS, RUN_ACTS, type RunValue, type TreeRow } from '../workflow/tree-rows.ts'
@@ -161,11 +169,7 @@ export const RUN_REPAIR = defineBuiltin({
 export const RUN_RETRY = defineBuiltin({
   name: 'runRetry',
   kind: 'stream',
-  needs: ([workflow, _key, _id, from]) => [
-    'end',
-    rightOfKind(workflow, 'retry'),
-    ...(from === null ? [] : [rightOfKind(workflow, 'restart')]),
-  ],
+  needs: retryNeeds,
   args: [
     ['workflow', option.string(64)],
     ['key', option.string()],
@@ -177,9 +181,38 @@ export const RUN_RETRY = defineBuiltin({
   result: returns<Reply<RetryAnswer>>(),
 })
 
-/** Names a replica that lacks `runRetry`. */
+/**
+ * Like `runRetry`, with the options that release 0.6.0 would ignore. With `dryRun`, it only answers.
+ *
+ * @needs as `runRetry`; with `restartChildren` also `call WORKFLOW#$restart`
+ */
+export const RUN_RETRY_WITH = defineBuiltin({
+  name: 'runRetryWith',
+  kind: 'stream',
+  needs: retryNeeds,
+  args: [...RUN_RETRY.args, ['restartChildren', isTrue], ['dryRun', isTrue]],
+  result: returns<Reply<RetryAnswer>>(),
+})
+
+function retryNeeds([workflow, _key, _id, from, _ignoreCleanUp, _as, restartChildren]: readonly unknown[]): Need[] {
+  const repeats = from !== null || restartChildren === true
+  return ['end', rightOfKind(workflow, 'retry'), ...(repeats ? [rightOfKind(workflow, 'restart')] : [])]
+}
+
+/** Asks with `runRetry` unless an option needs `runRetryWith`. */
+export function streamRetry(
+  portal: Parameters<typeof askStream>[0],
+  { workflow, key, id, as }: { workflow: string; key: string; id: string; as?: string | undefined },
+  { from, ignoreCleanUp = false, restartChildren = false, dryRun = false }: RetryFlags,
+): AsyncIterable<Reply<RetryAnswer>> {
+  const args = [workflow, key, id, from ?? null, ignoreCleanUp, as] as const
+  if (!restartChildren && !dryRun) return askStream(portal, RUN_RETRY, ...args)
+  return askStream(portal, RUN_RETRY_WITH, ...args, restartChildren, dryRun)
+}
+
+/** Names a replica that lacks `runRetry` or `runRetryWith`. */
 export function whyNoRetry({ name, id }: { readonly name: string; readonly id: string }): string {
-  return `${showActor({ name, id })} runs a release before 0.6.0, which lacks this retry: upgrade it`
+  return `${showActor({ name, id })} runs an older release, which lacks this kind of retry: upgrade it`
 }
 
 export type PauseAct = 'pause' | 'resume'

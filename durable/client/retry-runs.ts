@@ -7,8 +7,7 @@ import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { Member } from '../../patterns/service/member.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
-import { askStream } from '../../rpc/functions/define-builtin.ts'
-import { RUN_RETRY, whyNoRetry } from '../admin/builtins.ts'
+import { streamRetry, whyNoRetry } from '../admin/builtins.ts'
 import { type BulkAct, changeRuns, filterFor } from '../admin/change-runs.ts'
 import { COUNT_OPTIONS } from '../kind/address.ts'
 import { checkFilter } from '../kind/check-filter.ts'
@@ -22,7 +21,11 @@ import { streamFromReplicas } from './replica-stream.ts'
 
 type Options = BulkOptions & RunRetryOptions
 
-const RETRY_OPTIONS: OptionTypes<RunRetryOptions> = { from: option.string(), ignoreCleanUp: option.boolean }
+const RETRY_OPTIONS: OptionTypes<RunRetryOptions> = {
+  from: option.string(),
+  ignoreCleanUp: option.boolean,
+  restartChildren: option.boolean,
+}
 const BULK_OPTIONS: OptionTypes<BulkOptions> = { ...COUNT_OPTIONS, onProgress: option.callback, signal: option.signal }
 
 export async function retryRun(run: WorkflowRun, options: RunRetryOptions): Promise<boolean> {
@@ -72,14 +75,11 @@ function readBulkOptions(act: BulkAct, given: Options): Options {
   )
 }
 
-async function askRetry(
-  { workflow, key }: WorkflowRun,
-  { from, ignoreCleanUp = false }: RunRetryOptions,
-): Promise<RetryAnswer> {
-  const functionId = `${workflow}#$retry`
+async function askRetry({ workflow, key }: WorkflowRun, options: RunRetryOptions): Promise<RetryAnswer> {
+  // A replica that lacks the option is avoided under this name, and must still get plain retries.
+  const functionId = `${workflow}#$retry${options.restartChildren === true ? 'With' : ''}`
   const id = newId()
-  const open = (portal: Member['portal']): AsyncIterable<unknown> =>
-    askStream(portal, RUN_RETRY, workflow, key, id, from ?? null, ignoreCleanUp)
+  const open = (portal: Member['portal']): AsyncIterable<unknown> => streamRetry(portal, { workflow, key, id }, options)
   const explainOld = (error: unknown, { portal }: Member): Error | undefined =>
     isUnknownBuiltin(error) ? new NotExposed(functionId, whyNoRetry(portal)) : undefined
   const replicas = (await loadClient()).directory.replicasOf(workflow)

@@ -131,6 +131,9 @@ export interface Flow<Signals = AnySignals> {
   /**
    * Returns a time that every replay repeats, in milliseconds since 1970: when the last operation ended, or the run began.
    *
+   * After the last operation that a retry has kept, it is the time of that retry. But if the failed step may have called an
+   * entity, the old time stays until that step has ended, so that its calls have the same arguments and commit once.
+   *
    * @example
    * ```ts
    * const until = new Date(flow.now() + 86_400_000)

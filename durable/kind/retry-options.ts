@@ -14,10 +14,15 @@ export interface RunRetryOptions {
   readonly from?: string | undefined
   /**
    * Says that the steps in the `catch` and `finally` blocks of the run and its children have undone nothing, as when they only set
-   * a status. All then go on from their failures, and keep their keys. Default: false, so such a run is refused, and such a child
-   * begins again.
+   * a status. All then go on from their failures, and keep their keys. The steps that followed from a failure are forgotten, so
+   * any that the code reaches again run a second time, with new keys. A refusal lists them. Default: false, so such a run is refused.
    */
   readonly ignoreCleanUp?: boolean | undefined
+  /**
+   * Lets each unfinished child begin again if it has done work after its failure or cancel, or was deleted after its `keepMs`. All
+   * its steps then run with new idempotency keys. It excludes `ignoreCleanUp`. Default: false, so the retry is refused.
+   */
+  readonly restartChildren?: boolean | undefined
 }
 
 /** Options for a workflow's `retry` and `cancel`. One of `where` and `prefix` is required. */

@@ -219,13 +219,13 @@ export interface WorkflowRun<Args extends unknown[] = any[], Result = any, Signa
    * that is durable. Returns false and changes nothing if nothing has failed.
    *
    * Finished steps and children stay finished, idempotency keys stay, and unread signals keep their order. Attempts and
-   * timeouts begin anew. Unfinished children go on, with the arguments that the code now gives them. One that has cleaned up,
-   * or was deleted after its `keepMs`, begins again with new keys. If a clean-up itself has failed, a retry only finishes that.
+   * timeouts begin anew. Unfinished children go on, with the arguments that the code now gives them. If a clean-up itself
+   * has failed, a retry only finishes that.
    *
-   * Where grants are required, it needs the rights `end` and `call WORKFLOW#$retry`, and with `from` also `call WORKFLOW#$restart`.
+   * Where grants are required, it needs the rights `end` and `call WORKFLOW#$retry`, and with `from` or `restartChildren` also `call WORKFLOW#$restart`.
    *
-   * @throws GreenroomError `RETRY_REFUSED` with the reason and the cure, as when the run has cleaned up, its code still throws, or it is a child
-   * @throws NotExposed if all replicas have a release before 0.6.0
+   * @throws GreenroomError `RETRY_REFUSED` with the reason and the cure, as when the run or a child has cleaned up, its code still throws, or it is a child
+   * @throws NotExposed if all replicas have a release before 0.6.0, or one that lacks `restartChildren`
    * @example
    * ```ts
    * await importing.get('17').retry()

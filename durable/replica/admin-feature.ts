@@ -12,6 +12,7 @@ import {
   RUN_QUEUE,
   RUN_REPAIR,
   RUN_RETRY,
+  RUN_RETRY_WITH,
   RUN_TREE,
   RUN_TROUBLES,
   RUN_UNSERVED,
@@ -60,6 +61,11 @@ export const entityAdmin: Feature = {
     serve(RUN_RETRY, async function* (runtime: ActorRuntime, peer, workflow, key, id, from, ignoreCleanUp, as) {
       const { serveRetry } = await import('./serve-runs.ts')
       yield await serveRetry(runtime, peer, { workflow, key, id, from, ignoreCleanUp, as })
+    }),
+    serve(RUN_RETRY_WITH, async function* (runtime: ActorRuntime, peer, ...args) {
+      const [workflow, key, id, from, ignoreCleanUp, as, restartChildren, dryRun] = args
+      const { serveRetry } = await import('./serve-runs.ts')
+      yield await serveRetry(runtime, peer, { workflow, key, id, from, ignoreCleanUp, as, restartChildren, dryRun })
     }),
     serve(RUN_PAUSE, async function* (runtime: ActorRuntime, peer, act, workflow, tenant, as, id) {
       const { servePause } = await import('./serve-runs.ts')

@@ -17,7 +17,7 @@ import { findBlockedSteps } from '../workflow/queue/blocked-steps.ts'
 import { readOldestWait } from '../workflow/queue/oldest-wait.ts'
 import { readTree } from '../workflow/read-tree.ts'
 import { readValues } from '../workflow/read-values.ts'
-import { refusalIn, type RetryAnswer } from '../workflow/retry/retry-types.ts'
+import { refusalIn, type RetryAnswer, type RetryFlags, showFlags } from '../workflow/retry/retry-types.ts'
 import { isOpen } from '../workflow/run.ts'
 import type { Runs } from '../workflow/runs.ts'
 import { type BlockedStep, selfWaits } from '../workflow/self-waits.ts'
@@ -32,10 +32,9 @@ interface RepairRequest {
   readonly as: unknown
 }
 
-interface RetryCall extends Omit<RepairRequest, 'act'> {
+interface RetryCall extends Omit<RepairRequest, 'act'>, Omit<RetryFlags, 'from'> {
   readonly id: string
   readonly from: unknown
-  readonly ignoreCleanUp: boolean
 }
 
 interface PauseRequest extends Pick<RepairRequest, 'workflow' | 'as'> {
@@ -86,25 +85,19 @@ export async function repairRun(runtime: ActorRuntime, peer: string, request: Re
 }
 
 export async function serveRetry(runtime: ActorRuntime, peer: string, request: RetryCall): Promise<Reply<RetryAnswer>> {
-  const { workflow, key, id, from, ignoreCleanUp, as } = request
+  const { workflow, key, from, as, ...others } = request
   if (from !== null && typeof from !== 'string') throw new InvalidArgument("'from' is an operation's name, or null")
   const { calls } = runsOf(runtime, workflow)
   const ref = refOf(kinds.get(workflow)!, key)
   const refusal = replicaOf(runtime, workflow).refusalOf(ref.kind)
   if (refusal !== undefined) return refusal
-  recordAct(
-    runtime,
-    peer,
-    as,
-    `${workflow}#$retry ${JSON.stringify(key)}${from === null ? '' : ` from ${JSON.stringify(from)}`}`,
-  )
+  const retry = { ...others, from: from ?? undefined }
+  if (retry.ignoreCleanUp === true && retry.restartChildren === true)
+    return ['a child cannot both go on and begin again: give either --ignore-clean-up or --restart-children']
+  if (retry.dryRun !== true)
+    recordAct(runtime, peer, as, `${workflow}#$retry ${JSON.stringify(key)}${showFlags(retry)}`)
   try {
-    return [
-      await untilCancelled(
-        currentScope(),
-        calls.callOnce(ref, '$retry', { id, from: from ?? undefined, ignoreCleanUp }),
-      ),
-    ]
+    return [await untilCancelled(currentScope(), calls.callOnce(ref, '$retry', retry))]
   } catch (error) {
     if (!(error instanceof StoreFailed)) throw error
     return storeRefusal(error)

@@ -50,8 +50,10 @@ export interface OperationEntry {
   position?: number
   /** Set inside `flow.shield`. */
   readonly isShielded?: true
-  /** For a failed step: set if the code does not get the error, but runs the step again at that point. */
+  /** For a failed step: set if the code does not get the error, but runs the step again. */
   readonly isRetried?: true
+  /** For a failed step: whether an attempt has called an entity, if that is known. */
+  readonly hasCalls?: boolean
   /** For a receive: the signal's name, unless that is the operation's. */
   readonly signal?: string
   /** For a step: what its value or error has beside plain data. */
@@ -75,6 +77,22 @@ export interface ChildEntry {
   readonly error?: unknown
 }
 
+/** Records a retry. Releases up to 0.6.0 read only its `id`. */
+export interface RetryEntry {
+  readonly type: 'retry'
+  /** The failed step that release 0.5.0 has retried, which sets no other field. Later releases leave it empty. */
+  readonly id: string
+  readonly at?: number
+  /** Its options, for `runs show`. */
+  readonly flags?: string
+  /** Whether `flow.now()` moves to `at`. */
+  readonly setsTime?: boolean
+  /** The steps that it has marked with `isRetried`. */
+  readonly steps?: readonly string[]
+  /** The last start of a child that goes on. Up to there, the code must compute the same names and arguments as before. */
+  readonly lastStart?: string | undefined
+}
+
 export type Entry =
   | OperationEntry
   | ChildEntry
@@ -84,8 +102,7 @@ export type Entry =
   | { readonly type: 'signal'; readonly name: string; readonly value: unknown; readonly at: number }
   /** Stands for an operation that a retry has undone, and for the signal that it had received. */
   | { readonly type: 'undone'; readonly id: string; readonly signal?: string }
-  /** Release 0.5.0 has retried a failed step. */
-  | { readonly type: 'retry'; readonly id: string }
+  | RetryEntry
 
 interface Page {
   readonly index: number
@@ -170,6 +187,7 @@ export class Journal {
   readonly operations = new Map<string, OperationEntry>()
   /** How often a retry has undone each step or start, by id. */
   readonly undone = new Map<string, number>()
+  readonly retries: { readonly entry: RetryEntry; readonly operationsBefore: number }[] = []
   readonly #load: LoadTimer
   readonly #path: string
   /** By name, those that have not been received. `number` gives their order. */
@@ -252,6 +270,7 @@ export class Journal {
     this.hasOrderMark = false
     this.operations.clear()
     this.undone.clear()
+    this.retries.length = 0
     this.#children.clear()
     this.#position = firstEntry
     this.#page = { index: firstPage, position: firstEntry }
@@ -292,7 +311,8 @@ export class Journal {
       case 'undone':
         return this.#noteUndone(firstTryOf(entry.id), entry.signal)
       case 'retry':
-        return void this.operations.delete(entry.id)
+        this.operations.delete(entry.id)
+        return void this.retries.push({ entry, operationsBefore: this.operations.size })
       default:
         if (this.hasOrderMark) entry.position = this.#position
         if (entry.type === 'receive' && !('error' in entry))

@@ -269,8 +269,11 @@ function startChild(row: RunRow, operation: StartOperation): void {
   record(row, operation, { workflow })
 }
 
-function retryOf({ ignoreCleanUp, goesBack }: OpenNursery, { id, undone = 0 }: StartOperation): ChildRetry {
-  return { undone, ignoreCleanUp, from: goesBack?.start === id ? goesBack.from : undefined }
+export function retryOf(
+  { ignoreCleanUp, restartChildren, goesBack }: OpenNursery,
+  { id, undone = 0 }: StartOperation,
+): ChildRetry {
+  return { undone, ignoreCleanUp, restartChildren, from: goesBack?.start === id ? goesBack.from : undefined }
 }
 
 function awaitChild(row: RunRow, operation: Extract<Operation, { type: 'next' }>): void {

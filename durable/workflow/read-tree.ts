@@ -7,7 +7,7 @@ import { baseNameOf, childNameOf, joinId, numberOf, treePrefix } from '../kind/r
 import { hasEnded } from '../kind/run-state.ts'
 import { pathOf } from '../store/format.ts'
 import { showPlace } from './call-site.ts'
-import { type Entry, type OperationEntry, PageMissing, readEntries } from './journal.ts'
+import { type Entry, type OperationEntry, PageMissing, readEntries, type RetryEntry } from './journal.ts'
 import type { LocalCalls } from './local-calls.ts'
 import { isOpen, type Run } from './run.ts'
 import { placeOfFailure, showRun } from './show-run.ts'
@@ -30,7 +30,7 @@ interface Child {
 
 /** What a journal says, without its values. */
 interface History {
-  readonly operations: OperationEntry[]
+  readonly operations: (OperationEntry | RetryEntry)[]
   omitted: number
   /** The names that several operations have. */
   readonly repeated: Set<string>
@@ -93,7 +93,8 @@ class TreeReader {
     if (history.omitted > 0)
       this.rows.push({ depth: depth + 1, type: 'omitted', name: `${history.omitted} earlier operations` })
     for (const entry of history.operations) {
-      if (entry.type !== 'nursery' || 'error' in entry) this.rows.push(this.#rowOf(depth + 1, entry, history))
+      if (entry.type === 'retry') this.rows.push(rowOfRetry(depth + 1, entry))
+      else if (entry.type !== 'nursery' || 'error' in entry) this.rows.push(this.#rowOf(depth + 1, entry, history))
       else await this.#addNursery(depth + 1, entry, history, { run, prefix: treePrefix(workflow, key) })
     }
     this.rows.push(...this.#currentRows(depth + 1, run, history))
@@ -214,6 +215,11 @@ class TreeReader {
   }
 }
 
+/** It stands for the failure that the retry has removed. The commands of older releases would refuse a new type of row. */
+function rowOfRetry(depth: number, { at, flags = '' }: RetryEntry): TreeRow {
+  return { depth, type: 'omitted', name: `retried${flags}`, at }
+}
+
 function shorten(text: string): string {
   return truncate(withoutHiddenValues(text), MAX_TEXT_LENGTH).toWellFormed()
 }
@@ -232,7 +238,6 @@ function addEntry(history: History, entry: Entry): void {
   switch (entry.type) {
     case 'args':
     case 'signal':
-    case 'retry':
     case 'undone':
     case 'restart':
     case 'next':
@@ -253,7 +258,7 @@ function addEntry(history: History, entry: Entry): void {
     default:
       if (entry.type === 'nursery') children.set(entry.id, new Map())
       noteRepeat(history, entry.id)
-      operations.push({ ...entry, value: undefined, extras: [] })
+      operations.push(entry.type === 'retry' ? entry : { ...entry, value: undefined, extras: [] })
       if (operations.length <= SHOWN_OPERATIONS) return
       // A nursery that is still open stays, because its children may be what the run waits for.
       operations.splice(

@@ -46,6 +46,7 @@ export interface OpenNursery {
   readonly isReopened?: true
   /** The options of that retry for its children. `from` is only for one. */
   readonly ignoreCleanUp?: boolean | undefined
+  readonly restartChildren?: boolean | undefined
   readonly goesBack?: { readonly start: string; readonly from: string }
 }
 
@@ -73,6 +74,7 @@ export interface Wait {
     readonly attempt: number
     readonly error: string
     readonly place?: string | undefined
+    readonly hasCalls?: boolean
     readonly isUnforeseen?: boolean
     /** The encoded error, for `showError`. */
     readonly thrown?: Uint8Array | undefined

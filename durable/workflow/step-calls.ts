@@ -38,6 +38,10 @@ export class StepCalls implements StepRequests {
     return { workflow, key }
   }
 
+  get hasCalls(): boolean {
+    return this.#counts !== undefined
+  }
+
   noteCall(path: string, name: string, callId: string): CallingStep {
     this.#counts ??= new Map()
     const place = (this.#counts.get(`${name} ${path}`) ?? 0) + 1

@@ -225,9 +225,15 @@ export class StepAttempt {
       attempt: this.#number,
       error: text,
       place,
+      hasCalls: this.#hasCalls(),
       ...describeRetryError(this.#context.workflow, error),
     }
     return { failed, since: this.#since, delayMs, ...this.#groupField() }
+  }
+
+  #hasCalls(): boolean {
+    const earlier = waitsOf(this.#context.run).find(({ id }) => id === this.operation.id)
+    return this.calls.hasCalls || earlier?.failed?.hasCalls === true
   }
 
   #delayAfter(error: unknown, failures: number): number | false {
@@ -247,7 +253,7 @@ export class StepAttempt {
       at: this.#since,
       ms: this.#context.now() - this.#since,
       ...(this.#number > 1 && { attempt: this.#number }),
-      ...(hasFailed && { place: this.#placeOf(outcome.error) }),
+      ...(hasFailed && { place: this.#placeOf(outcome.error), hasCalls: this.#hasCalls() }),
     }
     const what = `the ${hasFailed ? 'error' : 'result'} of the step '${this.#code.name}'`
     try {

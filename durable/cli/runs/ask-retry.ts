@@ -1,12 +1,10 @@
 import type { MeshView } from '../../../cli/kit/mesh/mesh-view.ts'
 import type { Portal } from '../../../index.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
-import { askStream } from '../../../rpc/functions/define-builtin.ts'
-import { RUN_RETRY, whyNoRetry } from '../../admin/builtins.ts'
+import { streamRetry, whyNoRetry } from '../../admin/builtins.ts'
 import { ENTITY_CALL_MS, isAnswer } from '../../kind/protocol.ts'
-import type { RunRetryOptions } from '../../kind/retry-options.ts'
 import { newId } from '../../transaction/turn.ts'
-import type { RetryAnswer } from '../../workflow/retry/retry-types.ts'
+import { type RetryAnswer, type RetryFlags, showFlags } from '../../workflow/retry/retry-types.ts'
 import { askReplica, isTooOld } from '../ask-replica.ts'
 import { steerRun } from './ask-runs.ts'
 
@@ -15,15 +13,13 @@ export async function askRetry(
   meshView: MeshView,
   workflow: string,
   key: string,
-  { from, ignoreCleanUp = false }: RunRetryOptions,
+  flags: RetryFlags,
 ): Promise<RetryAnswer> {
   const id = newId()
   let asked: Portal | undefined
   const retry = async (portal: Portal): Promise<RetryAnswer> => {
     asked = portal
-    const [reply] = await Array.fromAsync(
-      askStream(portal, RUN_RETRY, workflow, key, id, from ?? null, ignoreCleanUp, operatorName()),
-    )
+    const [reply] = await Array.fromAsync(streamRetry(portal, { workflow, key, id, as: operatorName() }, flags))
     if (reply === undefined || !isAnswer(reply)) throw new Error(reply?.message ?? `${portal.name} has not answered`)
     return reply[0]
   }
@@ -31,7 +27,7 @@ export async function askRetry(
     return await askReplica(meshView, workflow, retry, undefined, ENTITY_CALL_MS)
   } catch (error) {
     if (!isTooOld(error)) throw error
-    if (from !== undefined || ignoreCleanUp) return whyNoRetry(asked!)
+    if (flags.dryRun === true || showFlags(flags) !== '') return whyNoRetry(asked!)
     return (await steerRun(meshView, 'retry', { workflow, key })) ?? true
   }
 }

@@ -52,7 +52,10 @@ function declare(declaration: Declaration) {
         '--prefix <text>',
         `in place of a key: the ${name === 'retry' ? 'failed' : 'open'} runs whose keys begin with this`,
       )
-      .option('--dry-run', 'only says how many runs match')
+      .option(
+        '--dry-run',
+        name === 'retry' ? 'only says which runs would be refused, and why' : 'only says how many runs match',
+      )
   const ofTenant = (name: string, description: string) =>
     sub(name, description, `greenroom runs ${name} encode`, `greenroom runs ${name} encode acme`)
       .argument('<workflow>', 'the name given to workflow()')
@@ -100,13 +103,14 @@ function declare(declaration: Declaration) {
       )
       .option(
         '--ignore-clean-up',
-        'goes on although steps have run in a catch or finally, also in children; only if those undo nothing',
+        'goes on although steps have run in a catch or finally, also in children; only if those undo nothing and may run twice',
       )
+      .option('--restart-children', 'lets all children that have cleaned up begin again, with new idempotency keys')
       .addOption(
         new Option(
           '--from-start',
           'runs all of an ended run again, with its arguments and new idempotency keys',
-        ).conflicts('from'),
+        ).conflicts(['from', 'dryRun']),
       ),
     kill: ofRun('kill', 'ends a run and its children at once, without their clean-up', 'greenroom runs kill order 17'),
     pause: ofTenant('pause', 'lets the running steps of a workflow or tenant finish, and begins no others'),

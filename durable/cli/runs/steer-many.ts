@@ -22,9 +22,12 @@ const PROGRESS_MS = 2_000
 const PAGE_RUNS = 500
 const SHOWN_REASONS = 5
 const SHOWN_KEYS = 3
-const UNCHECKED = '; a dry run only counts them, and the retry may refuse some'
 const FOUND = shape.object({ key: shape.string, cursor: shape.string })
-const WORDS = { retry: ['retrying', 'retried'], cancel: ['cancelling', 'cancelled'] } as const
+const WORDS = {
+  retry: ['retrying', 'retried'],
+  cancel: ['cancelling', 'cancelled'],
+  dryRun: ['checking', 'would be retried'],
+} as const
 
 /** Returns the exit code. */
 export async function steerMany(act: BulkAct, workflow: string, options: RunsOptions['retry']): Promise<number> {
@@ -33,12 +36,13 @@ export async function steerMany(act: BulkAct, workflow: string, options: RunsOpt
     await requireWorkflow(meshView, workflow)
     const [total = 0] = await query(meshView, workflow, { ...filter, count: true }, shape.count)
     const runs = `${showCount(total, 'run')} of ${visible(workflow)}`
-    if (options.dryRun === true)
+    if (options.dryRun === true && act === 'cancel')
       return await (output.json
         ? output.document({ workflow, act, total })
-        : output.line(`this would try to ${act} ${runs}${act === 'retry' ? UNCHECKED : ''}`))
-    if (!output.json) await output.line(`${WORDS[act][0]} ${runs}`)
-    const progress = new Progress(act, output)
+        : output.line(`this would try to ${act} ${runs}`))
+    const [doing, done] = WORDS[options.dryRun === true ? 'dryRun' : act]
+    if (!output.json) await output.line(`${doing} ${runs}`)
+    const progress = new Progress(done, output)
     const report = await changeRuns({
       filter,
       total,
@@ -52,8 +56,9 @@ export async function steerMany(act: BulkAct, workflow: string, options: RunsOpt
       progress.print('stopped, and can be run again: at least')
       throw error
     })
-    await (output.json ? output.document({ workflow, act, ...report }) : output.line(showReport(act, report)))
-    if (report.refused > 0) throw refusalOf(report, output)
+    await (output.json ? output.document({ workflow, act, ...report }) : output.line(showReport(done, report)))
+    if (!output.json) for (const line of showRefusals(report.refusals)) output.note(line)
+    if (report.refused > 0 && options.dryRun !== true) throw refusalOf(report)
   })
 }
 
@@ -106,13 +111,13 @@ async function query<T>(
 }
 
 class Progress {
-  readonly #act: BulkAct
+  readonly #done: string
   readonly #output: Output
   #report: BulkReport | undefined
   #printedAt = performance.now()
 
-  constructor(act: BulkAct, output: Output) {
-    this.#act = act
+  constructor(done: string, output: Output) {
+    this.#done = done
     this.#output = output
   }
 
@@ -123,18 +128,17 @@ class Progress {
 
   print(label: string): void {
     if (!this.#output.json && this.#report !== undefined)
-      this.#output.note(`${label} ${showReport(this.#act, this.#report)}`)
+      this.#output.note(`${label} ${showReport(this.#done, this.#report)}`)
     this.#printedAt = performance.now()
   }
 }
 
-function showReport(act: BulkAct, { total, changed, skipped, refused }: BulkReport): string {
+function showReport(done: string, { total, changed, skipped, refused }: BulkReport): string {
   const others = [skipped > 0 && `${skipped} needed nothing`, refused > 0 && `${refused} refused`]
-  return [`${changed} of ${total} ${WORDS[act][1]}`, ...others].filter(Boolean).join(', ')
+  return [`${changed} of ${total} ${done}`, ...others].filter(Boolean).join(', ')
 }
 
-function refusalOf({ refused, refusals }: BulkReport, output: Output): Error {
-  if (!output.json) for (const line of showRefusals(refusals)) output.note(line)
+function refusalOf({ refused }: BulkReport): Error {
   const more = refused > SHOWN_KEYS ? ': --json lists the first 100 reasons' : ''
   return new CommandError('RUN_UNCHANGED', EXIT.failed, `${showCount(refused, 'run')} could not be retried${more}`)
 }

@@ -4,8 +4,7 @@ import { readTexts, readValue } from '../../../cli/kit/input/read-input.ts'
 import { readKey } from '../../../cli/kit/input/read-key.ts'
 import { type MeshCommandOptions, withMesh } from '../../../cli/kit/mesh/with-mesh.ts'
 import { visible } from '../../../cli/kit/output/text.ts'
-import type { RunRetryOptions } from '../../kind/retry-options.ts'
-import { refusalIn } from '../../workflow/retry/retry-types.ts'
+import { refusalIn, type RetryFlags } from '../../workflow/retry/retry-types.ts'
 import { STEERED } from '../messages.ts'
 import { showKey } from '../show-stored.ts'
 import { askRetry } from './ask-retry.ts'
@@ -40,6 +39,7 @@ export async function cancel(
 ): Promise<number> {
   if (key === undefined) return await steerMany('cancel', workflow, options)
   refuseFilter(options)
+  if (options.dryRun === true) throw badOption('--dry-run counts many runs: leave it out, or the key')
   return await steer('cancel', workflow, key, options)
 }
 
@@ -53,16 +53,16 @@ export async function kill(workflow: string, key: string, options: RunsOptions['
   return await steer('kill', workflow, key, options)
 }
 
-function refuseFilter({ status, prefix, dryRun }: RunsOptions['cancel']): void {
-  if ((status ?? prefix ?? dryRun) !== undefined)
-    throw badOption('--status, --prefix and --dry-run are for many runs: leave them out, or the key')
+function refuseFilter({ status, prefix }: RunsOptions['cancel']): void {
+  if ((status ?? prefix) !== undefined)
+    throw badOption('--status and --prefix are for many runs: leave them out, or the key')
 }
 
 async function steer(
   act: keyof typeof STEERED,
   workflow: string,
   given: string,
-  options: MeshCommandOptions & RunRetryOptions,
+  options: MeshCommandOptions & RetryFlags,
   ...args: unknown[]
 ): Promise<number> {
   const key = readKey(given, 'the key')
@@ -76,7 +76,15 @@ async function steer(
         : await steerRun(meshView, act, { workflow, key }, ...args)
     if (refusal !== null)
       throw new CommandError('RUN_UNCHANGED', EXIT.failed, `${name} was left as it is, because ${visible(refusal)}`)
-    if (output.json) await output.document({ workflow, key, act, ...(isEarly && { isEarly }) })
+    if (output.json)
+      await output.document({
+        workflow,
+        key,
+        act,
+        ...(options.dryRun && { dryRun: true }),
+        ...(isEarly && { isEarly }),
+      })
+    else if (options.dryRun === true) await output.line(`${name} would be retried`)
     else await output.line(`${name} ${isEarly ? KEPT_FOR_START : STEERED[act]}`)
   })
 }

@@ -1,22 +1,21 @@
 // Refuses a retry that would be unsafe, or could only fail again.
 import { Cancelled, describeError } from '../../../node/errors/errors.ts'
 import { isError } from '../../../node/errors/is-error.ts'
-import { baseNameOf, joinId, nurseryIdOf, showId, startId, treePrefix } from '../../kind/run-names.ts'
+import { baseNameOf, joinId, showId, treePrefix } from '../../kind/run-names.ts'
 import { hasEnded } from '../../kind/run-state.ts'
 import type { Definition } from '../../kind/workflow-definition.ts'
 import { pathOf } from '../../store/format.ts'
 import { isRemoved } from '../changes.ts'
 import type { OperationEntry } from '../journal.ts'
-import type { RunRow } from '../run-row.ts'
-import type { Draft } from './draft.ts'
-import { failuresOf, isWork } from './failures.ts'
-import { CleanedUp, RetryRefusal } from './refusal.ts'
+import type { Draft, RunView } from './draft.ts'
+import { failuresInGroups, failuresOf, findDependents, isWork } from './failures.ts'
+import { CleanedUp, GO_BACK, listOperations, RetryRefusal } from './refusal.ts'
 import type { Trace } from './trace.ts'
 
 const MAX_CAUSES = 10
 
 /** A killed run has ended before its children, and needs its journal until the kill has reached them. @throws RetryRefusal */
-export async function checkKillIsOver({ run, kind, self, host }: RunRow, draft: Draft): Promise<void> {
+export async function checkKillIsOver({ run, kind, self, host }: RunView, draft: Draft): Promise<void> {
   if (run.nurseries.length === 0) return
   const unreported = draft.operations.filter(({ id, workflow }) => workflow !== undefined && !draft.hasReport(id))
   const check = async ({ id, workflow }: OperationEntry): Promise<void> => {
@@ -36,11 +35,10 @@ export function checkReached(draft: Draft, trace: Trace, definition: Definition)
   )
   const last = draft.operations.findLast((entry) => isWork(entry))
   if (missed.length === 0) return
-  if (missed.at(-1) === last && missed.every(({ isShielded }) => isShielded === true)) throw new CleanedUp(missed)
-  const first = showId(missed[0]!.id)
-  throw new RetryRefusal(
-    `its code no longer reaches '${first}'. If that was a clean-up which has undone nothing, use --from '${first}', and else give --from the first operation to do again, which repeats finished steps with new idempotency keys. If the code has changed there, declare that in 'changes', as with renamed: { oldName: 'newName' }`,
-  )
+  const isAtEnd = missed.at(-1) === last
+  if (isAtEnd && areShielded(missed)) throw CleanedUp.with(missed)
+  const message = `it has run ${listOperations(missed)}, which its code no longer reaches. If the code has changed there, declare that in 'changes', as with renamed: { oldName: 'newName' }. After a clean-up, ${GO_BACK}`
+  throw isAtEnd ? new CleanedUp(message) : new RetryRefusal(message)
 }
 
 /** Checks that the code has done no work after a cancel that the retry takes back. @param scopes the cancelled ones @throws CleanedUp */
@@ -53,42 +51,53 @@ export function checkCancels(draft: Draft, trace: Trace, scopes: readonly string
     const isFixedBlock = entry.cause === 'body' && operation?.type === 'join' && !operation.hasFailed
     if (!isFixedBlock && (!isTakenBack || hasOwnCancel(draft, operation.scopes))) continue
     const work = workAfter(entry, draft, trace)
-    if (work.length > 0) throw new CleanedUp(work)
+    if (work.length > 0) throw CleanedUp.with(work)
   }
 }
 
-/** Checks that the code does new work, or returns. @throws RetryRefusal */
-export function checkGoesOn(draft: Draft, trace: Trace): void {
+/** Checks that the code does new work, or returns. @param before the replay of the unchanged journal @throws RetryRefusal */
+export async function checkGoesOn(row: RunView, draft: Draft, before: Trace, trace: Trace): Promise<void> {
   const { failure, problem } = trace
-  if (trace.shiftedStep !== undefined)
-    throw new RetryRefusal(
-      `its steps '${trace.shiftedStep}' are told apart only by their order, which the fix changes: use --from '${trace.shiftedStep}', which repeats them with new idempotency keys, and in future give each its own name`,
-    )
+  if (trace.shiftedStep !== undefined) throw new RetryRefusal(describeShift(trace.shiftedStep))
   if (problem !== undefined) throw new RetryRefusal(problem)
   if (failure === undefined) return
+  const stillThrows = `its code still throws (${describeError(failure.error)})`
   const failures = failuresOf(draft)
-  const errors = new Set(errorsIn(failure.error))
-  const thrown = failures.find(({ id }) => trace.calls.get(id)?.errors.some((error) => errors.has(error)))
+  const thrown = failures.find((entry) => isThrown(entry, trace))
   const failed = thrown ?? failures.at(-1)
-  const work = failed === undefined ? [] : workAfter(failed, draft, trace)
-  if (work.length > 0 && isCleanUp(failed!, work, thrown !== undefined)) throw new CleanedUp(work)
-  const caught = failures[0] && culpritOf(failures[0], draft)
-  const target = caught === undefined ? 'a bad result' : `a bad result or to the failed '${showId(caught)}'`
-  throw new RetryRefusal(
-    `its code still throws (${describeError(failure.error)}): deploy the fix first, or go back to ${target} with --from, which repeats finished steps with new idempotency keys`,
+  const after = failed === undefined ? [] : workAfter(failed, draft, before)
+  if (failed === undefined || after.length === 0)
+    throw new RetryRefusal(`${stillThrows}: deploy the fix first, or ${GO_BACK}`)
+
+  const since = failuresInGroups(draft, before).filter(
+    ({ id }) => before.answeredAt(id) >= before.answeredAt(failed.id),
   )
+  const { work, shiftedStep } =
+    failed.group === undefined
+      ? { work: after, shiftedStep: undefined }
+      : await findDependents(row, draft, before, since)
+  const hasRun = `it has run ${listOperations(after)} after a failure`
+  if (shiftedStep !== undefined) throw new CleanedUp(`${hasRun}, and ${describeShift(shiftedStep)}`)
+  // `ignoreCleanUp` is no leave to repeat the finished steps that share the failed step's name.
+  const hasNamesake = work.some(({ id }) => baseNameOf(id) === baseNameOf(failed.id))
+  if (work.length > 0 && (areShielded(work) || (thrown !== undefined && !hasNamesake))) throw CleanedUp.with(work)
+  throw new CleanedUp(`${hasRun}, and ${stillThrows}. If that is a bug, deploy the fix first. Otherwise ${GO_BACK}`)
 }
 
-/** Work after a failure is a clean-up if it is shielded, or if the code then throws that failure and is no loop. */
-function isCleanUp(failed: OperationEntry, work: readonly OperationEntry[], isThrown: boolean): boolean {
-  if (!isThrown) return work.every(({ isShielded }) => isShielded === true)
-  const isLoop = work.some(({ id }) => stemOf(id) === stemOf(failed.id))
-  return !isLoop || work.some(({ isShielded }) => isShielded === true)
+function describeShift(name: string): string {
+  return `its steps '${name}' are told apart only by their order, which a retry would change. Give each its own name in future, and now ${GO_BACK}`
 }
 
-/** The same for the steps 'page 1' and 'page 2'. */
-function stemOf(id: string): string {
-  return baseNameOf(id).replace(/\d+/g, '')
+function areShielded(work: readonly OperationEntry[]): boolean {
+  return work.every(({ isShielded }) => isShielded === true)
+}
+
+/** Whether the code has passed an operation's error on, itself or as a cause. A nursery throws several as one. */
+function isThrown({ id, type }: OperationEntry, { calls, failure }: Trace): boolean {
+  const errors = causesOf(failure!.error).flatMap((error): unknown[] =>
+    type === 'join' && error instanceof AggregateError ? [error, ...(error.errors as unknown[])] : [error],
+  )
+  return calls.get(id)?.errors.some((error) => errors.includes(error)) === true
 }
 
 /** Whether a nursery that stays closed has cancelled itself. */
@@ -101,16 +110,8 @@ function workAfter({ id }: OperationEntry, draft: Draft, trace: Trace): Operatio
   return asked.filter((entry) => trace.askedAt(entry.id) > trace.answeredAt(id))
 }
 
-/** The id that `from` can name for a failure. For a nursery it is the child that has failed or was cancelled first. */
-function culpritOf({ type, id }: OperationEntry, draft: Draft): string | undefined {
-  if (type === 'step' || type === 'sleep' || type === 'receive' || type === 'nursery') return id
-  const child = draft.children.get(nurseryIdOf(id))?.find((entry) => !('value' in entry))
-  return child && startId(child.nursery, child.child)
-}
-
-/** An error with its causes, and those of an `AggregateError`. */
-function errorsIn(error: unknown, depth = 0): unknown[] {
-  if (!isError(error) || depth === MAX_CAUSES) return [error]
-  const parts: unknown[] = error instanceof AggregateError ? error.errors : []
-  return [error, ...parts, ...(error.cause === undefined ? [] : errorsIn(error.cause, depth + 1))]
+/** An error with its causes. */
+function causesOf(error: unknown, depth = 0): unknown[] {
+  if (!isError(error) || error.cause === undefined || depth === MAX_CAUSES) return [error]
+  return [error, ...causesOf(error.cause, depth + 1)]
 }

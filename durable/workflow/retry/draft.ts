@@ -2,8 +2,21 @@
 import { decode } from '../../../rpc/codec/codec.ts'
 import { baseNameOf, childNameOf, joinId, startId } from '../../kind/run-names.ts'
 import { Transaction } from '../../transaction/transaction.ts'
-import { type ChildEntry, encodeValue, type Entry, Journal, type OperationEntry, readRound } from '../journal.ts'
+import {
+  type ChildEntry,
+  encodeValue,
+  type Entry,
+  Journal,
+  type OperationEntry,
+  readRound,
+  type RetryEntry,
+} from '../journal.ts'
 import type { RunRow } from '../run-row.ts'
+
+/** What a plan reads of a run. It needs no transaction on that run's row. */
+export interface RunView extends Pick<RunRow, 'kind' | 'definition' | 'host' | 'now' | 'path' | 'run'> {
+  readonly self: { readonly key: string }
+}
 
 interface Line<Stored extends Entry = Entry> {
   readonly page: number
@@ -15,8 +28,10 @@ interface Line<Stored extends Entry = Entry> {
 export class Draft {
   /** Set if it has marks that release 0.5.0 would misread. */
   hasMarks = false
+  /** The operations that will run again under their idempotency keys, by id. */
+  readonly repeated = new Map<string, OperationEntry>()
   readonly #args: readonly unknown[] | undefined
-  readonly #row: RunRow
+  readonly #row: RunView
   readonly #lines: Line[] = []
   /** By id, in the order of their ends. */
   readonly #operations = new Map<string, Line<OperationEntry>>()
@@ -24,13 +39,13 @@ export class Draft {
   readonly #children = new Map<string, Line<ChildEntry>>()
   readonly #changedPages = new Set<number>()
 
-  private constructor(row: RunRow, args: readonly unknown[] | undefined) {
+  private constructor(row: RunView, args: readonly unknown[] | undefined) {
     this.#args = args
     this.#row = row
   }
 
   /** @param args replace the stored ones @throws PageMissing, StoreFailed */
-  static async load(row: RunRow, args: readonly unknown[] | undefined): Promise<Draft> {
+  static async load(row: RunView, args: readonly unknown[] | undefined): Promise<Draft> {
     const draft = new Draft(row, args)
     for await (const { index, entries } of readRound(row.host.loadTimer, row.path, row.run))
       for (const bytes of entries) draft.#add({ page: index, entry: decode(bytes) as Entry, bytes })
@@ -62,6 +77,7 @@ export class Draft {
 
   /** Removes an operation, which then runs again under the same idempotency key. A start takes its child's report along. */
   remove(id: string): void {
+    if (this.#operations.has(id)) this.repeated.set(id, this.get(id)!)
     this.#write(this.#operations.get(id), undefined)
     this.#operations.delete(id)
     if (childNameOf(id) === '') return
@@ -74,6 +90,7 @@ export class Draft {
     const { type, id } = entry
     const line = this.#operations.get(id)
     this.remove(id)
+    this.repeated.delete(id)
     if (type === 'nursery') this.remove(joinId(id))
     if (type === 'step' || type === 'start') this.#write(line, { type: 'undone', id })
     if (type === 'receive' && !('error' in entry))
@@ -82,23 +99,35 @@ export class Draft {
 
   markRetried(entry: OperationEntry): void {
     this.#write(this.#operations.get(entry.id), { ...entry, isRetried: true })
+    this.repeated.set(entry.id, entry)
   }
 
-  /** Returns the journal that a driver would read now. @throws PageMissing, StoreFailed */
-  async read(): Promise<Journal> {
+  /** The ids of the steps that this retry has marked. */
+  get marked(): string[] {
+    return [...this.repeated.keys()].filter((id) => this.#operations.has(id))
+  }
+
+  /** Returns the journal that a driver would read now. @param failures also count as marked @throws PageMissing, StoreFailed */
+  async read(failures: readonly OperationEntry[] = [], clock: Partial<RetryEntry> = {}): Promise<Journal> {
     const { run, host, path } = this.#row
     const { firstPage = 0, firstEntry = 0 } = run.round ?? {}
     const tail = bytesOf(this.#lines)
     const journal = new Journal(host.loadTimer, path)
     await journal.catchUp({ ...run, pages: firstPage, entries: firstEntry + tail.length, tail })
+    for (const entry of failures) journal.operations.set(entry.id, { ...entry, isRetried: true })
+    const steps = [...this.marked, ...failures.map(({ id }) => id)]
+    journal.retries.push({
+      entry: { type: 'retry', id: '', steps, ...clock },
+      operationsBefore: journal.operations.size,
+    })
     // The code may change its arguments.
     if (this.#args !== undefined) journal.args = decode(encodeValue(this.#args, 'the arguments')) as unknown[]
     return journal
   }
 
   /** Writes the pages that have changed. */
-  save(): void {
-    const { run, self } = this.#row
+  save(row: RunRow): void {
+    const { run, self } = row
     const oldArguments = this.#args && this.#lines.find(({ entry }) => entry.type === 'args')
     this.#write(oldArguments, undefined)
     for (const [page, lines] of Map.groupBy(this.#lines, (line) => line.page)) {
@@ -108,7 +137,7 @@ export class Draft {
     const kept = bytesOf(this.#lines)
     run.entries = (run.round?.firstEntry ?? 0) + kept.length
     run.bytes = kept.reduce((sum, { length }) => sum + length, 0)
-    if (this.#args !== undefined) this.#row.storeArguments(this.#args)
+    if (this.#args !== undefined) row.storeArguments(this.#args)
   }
 
   #add(line: Line): void {
@@ -116,8 +145,9 @@ export class Draft {
     this.#lines.push(line)
     if (entry.type === 'child') this.#children.set(startId(entry.nursery, entry.child), line as Line<ChildEntry>)
     if ('ms' in entry) this.#operations.set(entry.id, line as Line<OperationEntry>)
-    if (entry.type !== 'retry') return
+    if (entry.type !== 'retry' || entry.id === '') return
     this.remove(entry.id)
+    this.repeated.delete(entry.id)
     this.#write(line, undefined)
   }
 

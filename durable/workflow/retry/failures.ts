@@ -1,10 +1,9 @@
-// Finds the failures that a retry can take back: those that the code has got after it asked for its last work.
-// No finished operation can depend on them.
+// Finds the failures that a retry can take back: those on which no stored work depends.
 import { Cancelled } from '../../../node/errors/errors.ts'
-import { nurseryIdOf } from '../../kind/run-names.ts'
+import { baseNameOf, nurseryIdOf } from '../../kind/run-names.ts'
 import type { OperationEntry } from '../journal.ts'
-import type { Draft } from './draft.ts'
-import type { Trace } from './trace.ts'
+import type { Draft, RunView } from './draft.ts'
+import { Trace } from './trace.ts'
 
 /** Whether the code has done something with an operation. The others only record how a failure or a cancel has spread. */
 export function isWork({ type, error }: OperationEntry): boolean {
@@ -22,10 +21,12 @@ export function failuresOf(draft: Draft): OperationEntry[] {
 }
 
 /** Removes the last failures and what only follows from them. Returns those failures. */
-export function takeBackFailures(draft: Draft, trace: Trace): OperationEntry[] {
+export async function takeBackFailures(row: RunView, draft: Draft, trace: Trace): Promise<OperationEntry[]> {
   const failures = new Set(lastFailures(draft, trace))
+  const earlier = await earlierFailures(row, draft, trace, failures)
+  for (const entry of earlier) draft.markRetried(entry)
   const failedAt = failures.values().reduce((first, { id }) => Math.min(first, trace.answeredAt(id)), Infinity)
-  const hasBranches = failures.values().some(({ group }) => group !== undefined)
+  const hasBranches = earlier.length > 0 || failures.values().some(({ group }) => group !== undefined)
   for (const entry of draft.operations) {
     // Work that the code does not reach has been removed from it.
     const isLater = trace.calls.has(entry.id) ? trace.askedAt(entry.id) > failedAt : !isWork(entry)
@@ -37,6 +38,56 @@ export function takeBackFailures(draft: Draft, trace: Trace): OperationEntry[] {
   return [...failures]
 }
 
+/**
+ * Replays the run while some failed steps do not throw. `work` is what the code then no longer reaches. `shiftedStep` is
+ * a name whose steps are then called in other waves, so that a stored result could go to another branch.
+ */
+export async function findDependents(
+  row: RunView,
+  draft: Draft,
+  before: Trace,
+  failures: readonly OperationEntry[],
+): Promise<{ work: OperationEntry[]; shiftedStep: string | undefined }> {
+  const { calls } = await Trace.of(row, await draft.read(failures), [])
+  const work = draft.operations.filter((entry) => isWork(entry) && before.calls.has(entry.id) && !calls.has(entry.id))
+  const steps = before.calls.values().filter(({ operation }) => operation.type === 'step')
+  for (const [name, namesakes] of Map.groupBy(steps, ({ operation }) => baseNameOf(operation.id))) {
+    const moved = namesakes.find(({ operation, follows }) => calls.get(operation.id)?.follows !== follows)
+    if (moved === undefined) continue
+    const since = namesakes.slice(namesakes.findIndex(({ follows }) => follows === moved.follows))
+    const usesResult = since.some(({ operation: { id } }) => calls.has(id) && draft.get(id) !== undefined)
+    if (since.length > 1 && usesResult) return { work, shiftedStep: name }
+  }
+  return { work, shiftedStep: undefined }
+}
+
+/** The steps that have failed beside others, in the order of their errors. */
+export function failuresInGroups(draft: Draft, trace: Trace): OperationEntry[] {
+  return failuresOf(draft)
+    .filter(({ id, group }) => group !== undefined && trace.answeredAt(id) < Infinity)
+    .toSorted((a, b) => trace.answeredAt(a.id) - trace.answeredAt(b.id))
+}
+
+/** The failed steps after which only other branches have done work. It bisects, because each try is a replay. */
+async function earlierFailures(
+  row: RunView,
+  draft: Draft,
+  trace: Trace,
+  last: ReadonlySet<OperationEntry>,
+): Promise<OperationEntry[]> {
+  const candidates = failuresInGroups(draft, trace).filter((entry) => !last.has(entry))
+  let [low, high] = [0, candidates.length]
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2)
+    const { work, shiftedStep } = await findDependents(row, draft, trace, candidates.slice(middle))
+    if (work.length === 0 && shiftedStep === undefined) high = middle
+    else low = middle + 1
+  }
+  // The last failure may be in the clean-up of one that stays. No other step may run again beside that clean-up.
+  return low > 0 && last.size > 0 ? [] : candidates.slice(low)
+}
+
+/** The failures that the code has got after it asked for its last work. */
 function lastFailures(draft: Draft, trace: Trace): OperationEntry[] {
   const work = draft.operations.filter((entry) => isWork(entry) && trace.calls.has(entry.id))
   const lastWorkAt = work.reduce((last, { id }) => Math.max(last, trace.askedAt(id)), 0)

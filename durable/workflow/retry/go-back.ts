@@ -3,10 +3,9 @@ import { childNameOf, firstTryOf, joinId, nameOf, nextId, nurseryIdOf, showId } 
 import type { Definition } from '../../kind/workflow-definition.ts'
 import type { OperationEntry } from '../journal.ts'
 import type { Draft } from './draft.ts'
-import { RetryRefusal } from './refusal.ts'
+import { listNames, RetryRefusal } from './refusal.ts'
 import type { Trace } from './trace.ts'
 
-const LISTED_NAMES = 20
 const UNNAMED = new Set<OperationEntry['type']>(['join', 'next', 'cancel'])
 
 /** What `from` names. */
@@ -27,8 +26,7 @@ export function findTarget(draft: Draft, from: string, { formerNames }: Definiti
     const prefix = [nameOf(start.id), showId(start.id)].find((name) => from.startsWith(`${name}/`))
     if (prefix !== undefined) return { named: [start], inChild: from.slice(prefix.length + 1) }
   }
-  const known = [...new Set(all.filter(({ type }) => type !== 'start').map(({ id }) => `'${nameOf(id)}'`))]
-  const listed = known.slice(0, LISTED_NAMES).join(', ') + (known.length > LISTED_NAMES ? ' and so on' : '')
+  const listed = listNames(all.filter(({ type }) => type !== 'start').map(({ id }) => nameOf(id)))
   throw new RetryRefusal(`it has no operation '${from}': ${listed === '' ? 'leave that out' : `use one of ${listed}`}`)
 }
 

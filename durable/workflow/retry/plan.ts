@@ -1,20 +1,26 @@
 // Decides how an ended run goes on, and stores that. See "Retries" in docs/internals/workflows.md.
+import { describeError } from '../../../node/errors/errors.ts'
 import type { RunRetryOptions } from '../../kind/retry-options.ts'
 import { baseNameOf, nurseryIdOf } from '../../kind/run-names.ts'
-import type { OperationEntry } from '../journal.ts'
+import { checkStart } from '../check-start.ts'
+import type { OperationEntry, RetryEntry } from '../journal.ts'
+import type { StartOperation } from '../operation-types.ts'
 import type { RunRow } from '../run-row.ts'
 import { type OpenNursery, RUN_SCOPE } from '../run.ts'
 import { checkCancels, checkGoesOn, checkKillIsOver, checkReached } from './check-plan.ts'
-import { Draft } from './draft.ts'
+import { Draft, type RunView } from './draft.ts'
 import { failuresOf, takeBackFailures } from './failures.ts'
 import { findTarget, goBack, type Target } from './go-back.ts'
-import { CleanedUp } from './refusal.ts'
+import { CleanedUp, RetryRefusal } from './refusal.ts'
 import { reopenNurseries } from './reopen-nurseries.ts'
+import { type RetryRequest, showFlags } from './retry-types.ts'
 import { Trace } from './trace.ts'
 
 export interface Plan {
   readonly draft: Draft
   readonly nurseries: OpenNursery[]
+  /** Those of the unfinished children that go on, in the order of the code. */
+  readonly starts: readonly StartOperation[]
   /** Set if it is a clean-up that has failed. The run then stays cancelled, if it was. */
   readonly finishesCleanUp: boolean
 }
@@ -25,28 +31,44 @@ interface Wishes extends RunRetryOptions {
 }
 
 /** Edits a draft so that the run can go on. It changes nothing in the row. @param ignored the clean-up found so far @throws RetryRefusal */
-export async function planRetry(row: RunRow, wishes: Wishes, ignored: readonly OperationEntry[] = []): Promise<Plan> {
+export async function planRetry(row: RunView, wishes: Wishes, ignored: readonly OperationEntry[] = []): Promise<Plan> {
   try {
     return await planWithout(row, wishes, ignored)
   } catch (error) {
-    if (!(error instanceof CleanedUp && wishes.ignoreCleanUp === true)) throw error
-    return await planRetry(row, wishes, [...ignored, ...error.work])
+    if (!(error instanceof CleanedUp && error.ignorable.length > 0 && wishes.ignoreCleanUp === true)) throw error
+    return await planRetry(row, wishes, [...ignored, ...error.ignorable])
   }
 }
 
-/** Edits a draft so that the run does all its operations anew. Its unread signals stay. */
-export async function planNewBeginning(row: RunRow, { args }: Wishes): Promise<Plan> {
-  const draft = await Draft.load(row, args)
-  for (const entry of draft.operations) draft.undo(entry)
-  return { draft, nurseries: [], finishesCleanUp: false }
+/** The same for a child, which gets new arguments. If it begins again, its unread signals stay. @throws RetryRefusal */
+export async function planChild(row: RunView, given: readonly unknown[], options: RunRetryOptions): Promise<Plan> {
+  // After a restart it has arguments of its own.
+  const args = row.run.round === undefined ? checkedArguments(row, given) : undefined
+  try {
+    return await planRetry(row, { ...options, args })
+  } catch (error) {
+    if (!(error instanceof CleanedUp && options.restartChildren === true)) throw error
+    const draft = await Draft.load(row, args)
+    for (const entry of draft.operations) draft.undo(entry)
+    return { draft, nurseries: [], starts: [], finishesCleanUp: false }
+  }
+}
+
+export function recordRetry(row: RunRow, request: Partial<RetryRequest>, more?: Partial<RetryEntry>): void {
+  row.append({ type: 'retry', id: '', at: row.now, flags: showFlags(request), ...more })
 }
 
 /** Stores the draft, and wakes the run. */
-export async function applyPlan(row: RunRow, { draft, nurseries, finishesCleanUp }: Plan): Promise<void> {
+export async function applyPlan(
+  row: RunRow,
+  { draft, nurseries, starts, finishesCleanUp }: Plan,
+  options: RunRetryOptions,
+): Promise<void> {
   const { run } = row
   const lastStep = draft.operations.findLast((entry) => entry.type === 'step' && !('error' in entry))
   run.unread = (await draft.read()).countUnread()
-  draft.save()
+  draft.save(row)
+  recordRetry(row, options, { steps: draft.marked, ...clockAfter(row, draft, starts) })
   if (draft.hasMarks || nurseries.length > 0) {
     run.generation = (run.generation ?? 0) + 1
     row.requireVersion()
@@ -62,7 +84,7 @@ export async function applyPlan(row: RunRow, { draft, nurseries, finishesCleanUp
   row.wake()
 }
 
-async function planWithout(row: RunRow, wishes: Wishes, ignored: readonly OperationEntry[]): Promise<Plan> {
+async function planWithout(row: RunView, wishes: Wishes, ignored: readonly OperationEntry[]): Promise<Plan> {
   const { run, definition } = row
   const { from, ignoreCleanUp, args } = wishes
   const draft = await Draft.load(row, args)
@@ -73,20 +95,39 @@ async function planWithout(row: RunRow, wishes: Wishes, ignored: readonly Operat
   if (unreached !== undefined) {
     // Another replica's code may fit. Otherwise the run becomes stuck, and says what to declare.
     draft.remove(unreached.id)
-    return { draft, nurseries: [], finishesCleanUp: false }
+    return { draft, nurseries: [], starts: [], finishesCleanUp: false }
   }
   if (target !== undefined) goBack(draft, before, target)
   for (const entry of ignored) draft.undo(entry)
   checkReached(draft, before, definition)
 
-  const failures = takeBackFailures(draft, before)
+  const failures = await takeBackFailures(row, draft, before)
   const finishesCleanUp =
     from === undefined && ignoreCleanUp !== true && failures.some(({ isShielded }) => isShielded === true)
   const nurseries = reopenNurseries(row, draft, before).map((nursery) => withWishes(nursery, wishes, target))
   const cancelled = [...(run.cancel === undefined ? [] : [RUN_SCOPE]), ...nurseries.map(({ id }) => id)]
   if (!finishesCleanUp) checkCancels(draft, before, cancelled)
-  checkGoesOn(draft, await Trace.of(row, await draft.read(), nurseries))
-  return { draft, nurseries, finishesCleanUp }
+  const starts = Array.from(before.calls.values(), ({ operation }) => operation)
+    .filter((operation) => operation.type === 'start')
+    .filter(({ id }) => draft.repeated.get(id)?.workflow !== undefined)
+  const journal = await draft.read([], clockAfter(row, draft, starts))
+  await checkGoesOn(row, draft, before, await Trace.of(row, journal, nurseries))
+  return { draft, nurseries, starts, finishesCleanUp }
+}
+
+/** A step may have passed `flow.now()` to an entity. With another time, that call would commit again. */
+function clockAfter({ now }: RunView, draft: Draft, starts: Plan['starts']): Partial<RetryEntry> {
+  const setsTime = draft.repeated.values().every(({ type, hasCalls }) => type !== 'step' || hasCalls === false)
+  return { at: now, setsTime, lastStart: starts.at(-1)?.id }
+}
+
+function checkedArguments({ kind }: RunView, args: readonly unknown[]): readonly unknown[] {
+  try {
+    checkStart(kind, args)
+    return args
+  } catch (error) {
+    throw new RetryRefusal(`its new arguments are refused (${describeError(error)})`)
+  }
 }
 
 /** A run's last operation and only failure, if that is a plain step which this replica's code does not get to. */
@@ -106,8 +147,13 @@ function takeBackCancel({ run }: RunRow): void {
 }
 
 /** Stores what the nursery passes on to the retries of its children. */
-function withWishes(nursery: OpenNursery, { ignoreCleanUp }: Wishes, target: Target | undefined): OpenNursery {
+function withWishes(
+  nursery: OpenNursery,
+  { ignoreCleanUp, restartChildren }: Wishes,
+  target: Target | undefined,
+): OpenNursery {
+  const told = { ...nursery, ignoreCleanUp, restartChildren }
   const start = target?.named[0]!.id ?? ''
-  if (target?.inChild === undefined || nurseryIdOf(start) !== nursery.id) return { ...nursery, ignoreCleanUp }
-  return { ...nursery, ignoreCleanUp, goesBack: { start, from: target.inChild } }
+  if (target?.inChild === undefined || nurseryIdOf(start) !== nursery.id) return told
+  return { ...told, goesBack: { start, from: target.inChild } }
 }

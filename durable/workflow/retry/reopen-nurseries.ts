@@ -3,13 +3,12 @@
 import { cancelId, joinId, nurseryIdOf, startId } from '../../kind/run-names.ts'
 import type { OperationEntry } from '../journal.ts'
 import { newNursery } from '../operations.ts'
-import type { RunRow } from '../run-row.ts'
 import type { OpenNursery } from '../run.ts'
-import type { Draft } from './draft.ts'
+import type { Draft, RunView } from './draft.ts'
 import type { Trace } from './trace.ts'
 
 /** Removes the starts of the unfinished children, and returns the nurseries, the outermost first. */
-export function reopenNurseries({ run, now }: RunRow, draft: Draft, trace: Trace): OpenNursery[] {
+export function reopenNurseries({ run, now }: RunView, draft: Draft, trace: Trace): OpenNursery[] {
   return draft.operations
     .filter((entry) => isUnjoined(entry, draft))
     .flatMap(({ id }) => {

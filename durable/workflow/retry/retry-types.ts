@@ -1,6 +1,11 @@
 import type { RunRetryOptions } from '../../kind/retry-options.ts'
 
-export interface RetryRequest extends RunRetryOptions {
+export interface RetryFlags extends RunRetryOptions {
+  /** Gives the answer, and changes nothing. */
+  readonly dryRun?: boolean | undefined
+}
+
+export interface RetryRequest extends RetryFlags {
   /** Random. A repeat of the request changes nothing. */
   readonly id: string
   readonly isFromStart?: boolean
@@ -18,4 +23,15 @@ export function refusalIn(answer: RetryAnswer): string | null {
 export interface ChildRetry extends RunRetryOptions {
   /** How often the parent has undone the child's start. A child that has begun under another number is replaced. */
   readonly undone: number
+}
+
+/** The options of a retry as the command takes them, each after a space. */
+export function showFlags({ from, isFromStart, ignoreCleanUp, restartChildren }: Partial<RetryRequest>): string {
+  const flags = [
+    from !== undefined && ` --from ${JSON.stringify(from)}`,
+    isFromStart === true && ' --from-start',
+    ignoreCleanUp === true && ' --ignore-clean-up',
+    restartChildren === true && ' --restart-children',
+  ]
+  return flags.filter(Boolean).join('')
 }

@@ -1,33 +1,33 @@
 // The messages that retry a run: from an operator or a caller, and from a retried parent.
-import { describeError, GreenroomError } from '../../../node/errors/errors.ts'
+import { GreenroomError } from '../../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../../node/errors/hidden-values.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
 import type { RunRetryOptions } from '../../kind/retry-options.ts'
 import { showId, startId, topmostOf } from '../../kind/run-names.ts'
 import type { Origin, Parent } from '../../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../../kind/run-state.ts'
-import { checkStart } from '../check-start.ts'
 import { encodeValue, readArguments } from '../journal.ts'
 import { place, placementOf } from '../queue/placement.ts'
 import { retryStuck } from '../requests.ts'
 import type { RunRow } from '../run-row.ts'
 import { waitsOf } from '../run.ts'
 import { begin } from '../starts.ts'
-import { applyPlan, planNewBeginning, planRetry } from './plan.ts'
-import { CleanedUp, RetryRefusal } from './refusal.ts'
+import { checkChildren } from './check-children.ts'
+import { applyPlan, planChild, planRetry, recordRetry } from './plan.ts'
+import { describeChildRefusal, RetryRefusal } from './refusal.ts'
 import type { ChildRetry, RetryAnswer, RetryRequest } from './retry-types.ts'
 
-const MAX_REFUSAL_LENGTH = 2_000
+const MAX_REFUSAL_LENGTH = 6_000
 
 export async function retry(row: RunRow, request: RetryRequest): Promise<RetryAnswer> {
   if (row.run.retryId === request.id) return true
   try {
     const isRetried = hasEnded(row.run) ? await retryEnded(row, request) : retryOpen(row, request)
-    if (isRetried) row.run.retryId = request.id
+    if (isRetried && request.dryRun !== true) row.run.retryId = request.id
     return isRetried
   } catch (error) {
     if (!(error instanceof RetryRefusal)) throw error
-    return textOf(error)
+    return textOf(error.message)
   }
 }
 
@@ -55,21 +55,22 @@ export async function retryChild(
   if (undone > 0) row.run.undone = undone
 }
 
-function retryOpen(row: RunRow, { from, isFromStart }: RetryRequest): boolean {
+function retryOpen(row: RunRow, { from, isFromStart, dryRun }: RetryRequest): boolean {
   const { run } = row
   if (run.status === 'new') throw new RetryRefusal('it was never started, or has been deleted')
   if (from !== undefined || isFromStart === true) throw new RetryRefusal('it has not ended: cancel or kill it first')
+  if (run.status !== 'stuck' && (run.status !== 'waiting' || run.wait.type !== 'step')) return false
+  if (dryRun === true) return true
+  recordRetry(row, {})
   if (run.status === 'stuck') {
     run.confirmedProgress = run.progress
     retryStuck(row)
-    return true
-  }
-  if (run.status !== 'waiting' || run.wait.type !== 'step') return false
-  for (const wait of waitsOf(run)) wait.until = row.now
+  } else for (const wait of waitsOf(run)) wait.until = row.now
   return true
 }
 
-async function retryEnded(row: RunRow, { from, ignoreCleanUp, isFromStart }: RetryRequest): Promise<boolean> {
+async function retryEnded(row: RunRow, request: RetryRequest): Promise<boolean> {
+  const { from, isFromStart } = request
   const { status, parent, successor, user, trace } = row.run
   if (status === 'done' && from === undefined && isFromStart !== true) return false
   if (parent !== undefined) {
@@ -87,40 +88,31 @@ async function retryEnded(row: RunRow, { from, ignoreCleanUp, isFromStart }: Ret
   if (isFromStart === true) {
     row.delete()
     begin(row, args, { user, trace })
-  } else await applyPlan(row, await planRetry(row, { from, ignoreCleanUp }))
+    recordRetry(row, request)
+    return true
+  }
+  const plan = await planRetry(row, request)
+  await checkChildren(row, plan, request)
+  if (request.dryRun !== true) await applyPlan(row, plan, request)
   return true
 }
 
 /** Lets a child go on or begin again, or tells its parent why it cannot. */
 async function resumeChild(
   row: RunRow,
-  given: readonly unknown[],
+  args: readonly unknown[],
   parent: Parent,
   options: RunRetryOptions,
 ): Promise<void> {
   const { run, kind } = row
   run.parent = parent
   try {
-    // After a restart it has arguments of its own.
-    const args = run.round === undefined ? checkedArguments(row, given) : undefined
-    const plan = await planRetry(row, { ...options, args }).catch(async (error: unknown) => {
-      if (!(error instanceof CleanedUp)) throw error
-      return await planNewBeginning(row, { args })
-    })
-    if (args !== undefined && row.definition.limits !== undefined) place(run, kind, placementOf(kind, args))
-    await applyPlan(row, plan)
+    const plan = await planChild(row, args, options)
+    if (run.round === undefined && row.definition.limits !== undefined) place(run, kind, placementOf(kind, args))
+    await applyPlan(row, plan, options)
   } catch (error) {
     if (!(error instanceof RetryRefusal)) throw error
     reportRefusal(row, parent, error)
-  }
-}
-
-function checkedArguments({ kind }: RunRow, args: readonly unknown[]): readonly unknown[] {
-  try {
-    checkStart(kind, args)
-    return args
-  } catch (error) {
-    throw new RetryRefusal(`its new arguments are refused (${describeError(error)})`)
   }
 }
 
@@ -128,7 +120,7 @@ function reportRefusal(row: RunRow, parent: Parent, refusal: RetryRefusal): void
   const { run } = row
   const name = showId(startId(parent.nursery, parent.child))
   const cause = hasEnded(run) ? (decode(run.outcome) as { error?: unknown }).error : undefined
-  const message = `the child '${name}' was not retried, because ${textOf(refusal)}. In the topmost run, --from takes NURSERY/CHILD/OPERATION, or NURSERY/CHILD to begin it again`
+  const message = textOf(describeChildRefusal(name, refusal))
   report(
     row,
     parent,
@@ -141,6 +133,6 @@ function report(row: RunRow, parent: Parent, status: EndedStatus, outcome: Uint8
   row.send(parent.workflow, parent.key, '$childEnded', parent, status, outcome, row.run.workflows, row.now)
 }
 
-function textOf({ message }: RetryRefusal): string {
+function textOf(message: string): string {
   return withoutHiddenValues(message).slice(0, MAX_REFUSAL_LENGTH).toWellFormed()
 }

@@ -1,15 +1,16 @@
 // Replays a journal without effects, and records in which order the code asks for operations and gets their answers.
 // An operation can depend only on those that were answered before the code asked for it.
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
-import { baseNameOf } from '../../kind/run-names.ts'
+import { baseNameOf, firstTryOf } from '../../kind/run-names.ts'
 import { type Effects, never, type Observer } from '../effects.ts'
 import { Execution } from '../flow.ts'
 import type { Ending, Journal } from '../journal.ts'
 import type { Finish, Operation } from '../operation-types.ts'
-import type { RunRow } from '../run-row.ts'
 import type { OpenNursery, Outcome } from '../run.ts'
+import type { RunView } from './draft.ts'
 import { RetryRefusal } from './refusal.ts'
 
 /** The time for each replay by which a retry finds out what to repeat. @limit Internal */
@@ -19,6 +20,8 @@ const RETRY_REPLAY_MS = 20_000
 interface Call {
   readonly operation: Operation
   readonly askedAt: number
+  /** The id of the operation or group that was last answered by then. */
+  readonly follows: string
   answeredAt: number
   /** The very errors that the code has got from it. */
   errors: unknown[]
@@ -37,6 +40,7 @@ export class Trace implements Effects, Observer {
   readonly #journal: Journal
   readonly #stopped = Promise.withResolvers<true>()
   #time = 0
+  #lastAnswered = ''
   #blockFailure: Trace['failure']
   /** The steps since the last answer, with the sizes of their stored groups. It is undefined unless they follow a group. */
   #wave: { readonly name: string; readonly size: number | undefined }[] | undefined
@@ -46,7 +50,7 @@ export class Trace implements Effects, Observer {
   }
 
   /** @param nurseries those that the retry opens again @throws RetryRefusal */
-  static async of({ kind, self, run }: RunRow, journal: Journal, nurseries: OpenNursery[]): Promise<Trace> {
+  static async of({ kind, self, run }: RunView, journal: Journal, nurseries: OpenNursery[]): Promise<Trace> {
     const trace = new Trace(journal)
     // Within the row's transaction, each operation would seem to be inside a step.
     const scope = new CancelScope(currentScope().top)
@@ -72,14 +76,24 @@ export class Trace implements Effects, Observer {
   noteAsked(operation: Operation): void {
     const { type, id } = operation
     const entry = this.#journal.operations.get(id)
-    this.calls.set(id, { operation, askedAt: ++this.#time, answeredAt: Infinity, errors: [] })
-    if (type === 'step') this.#wave?.push({ name: baseNameOf(id), size: entry && (entry.group?.[1] ?? 1) })
+    this.calls.set(id, {
+      operation,
+      askedAt: ++this.#time,
+      follows: this.#lastAnswered,
+      answeredAt: Infinity,
+      errors: [],
+    })
+    // A retried step keeps its number.
+    if (type === 'step' && (entry !== undefined || id === firstTryOf(id)))
+      this.#wave?.push({ name: baseNameOf(id), size: entry && (entry.group?.[1] ?? 1) })
   }
 
   noteAnswered(operation: Operation, ending: Ending): void {
     const call = this.calls.get(operation.id)!
     const sources = operation.type === 'join' ? this.#journal.childrenOf(operation.nursery) : [ending]
     call.answeredAt = ++this.#time
+    this.#lastAnswered = ending.group?.[0] ?? operation.id
+    if (operation.type === 'join') this.#blockFailure = undefined
     call.errors = sources.filter((source) => 'error' in source).map(({ error }) => error)
     this.#checkWave()
     this.#wave = ending.group && []
@@ -100,6 +114,9 @@ export class Trace implements Effects, Observer {
   }
 
   async runSteps(): Promise<never> {
+    // Another branch may ask for a new step while a failure is ending the function or a block.
+    await nextTurn()
+    this.failure ??= this.#blockFailure
     return await this.#stop()
   }
 

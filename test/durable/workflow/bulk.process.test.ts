@@ -24,11 +24,15 @@ test('the command says how many runs it will touch, retries or cancels them, and
   await untilCount('failed', 520)
   broken.delete('save')
 
-  for (const slip of [[], ['--prefix', ''], ['--status', 'faild'], ['1', '--dry-run']])
+  for (const slip of [[], ['--prefix', ''], ['--status', 'faild'], ['1', '--dry-run', '--from-start']])
     expect(await runs('retry', 'job', ...slip)).toMatchObject({ code: 2 })
-  expect((await runs('retry', 'job', '--status', 'failed,stuck', '--dry-run')).stdout).toMatch(
-    /520 runs of job.*only counts/,
-  )
+  expect(await runs('retry', 'job', '--status', 'failed,stuck', '--dry-run')).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/519 of 520.*1 refused/),
+    stderr: expect.stringMatching(/7.*still throws/),
+  })
+  expect(await runs('retry', 'job', '1', '--dry-run')).toMatchObject({ code: 0 })
+  expect(await runs('retry', 'job', '7', '--dry-run')).toMatchObject({ code: 1 })
   expect(await runs('retry', 'job', '--status', 'failed')).toMatchObject({
     code: 1,
     stdout: 'retrying 520 runs of job\n519 of 520 retried, 1 refused',
@@ -38,6 +42,8 @@ test('the command says how many runs it will touch, retries or cancels them, and
   expect(await runs('retry', 'job', '7', '--from', 'read')).toMatchObject({ code: 0 })
   await untilCount('waiting', 520)
   expect(done).toHaveLength(2 * 520 + 1)
+  expect((await runs('show', 'job', '7')).stdout).toMatch(/retried --from "read".*\n.*step read/)
+  expect((await runs('show', 'job', '1')).stdout).toMatch(/step read.*\n.*retried.*\n.*step save/)
 
   expect(JSON.parse((await runs('cancel', 'job', '--prefix', '51', '--json')).stdout)).toMatchObject({
     total: 11,

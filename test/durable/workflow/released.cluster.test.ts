@@ -165,6 +165,39 @@ test(
   },
 )
 
+test(
+  'a replica of 0.6.0 is named for the options that it lacks, and reads a retry of this build',
+  { timeout: INSTALL_MS },
+  async (context) => {
+    const store = await newStore('SQLite', context)
+    const fixture = new URL('fixtures/book.ts', import.meta.url)
+    const one = book.get('1')
+    const repair = async () => {
+      await using old = await startReplica('old', '0.6.0', store, fixture)
+      await one.start()
+      await until(one, 'failed')
+      await expect(one.retry({ restartChildren: true })).rejects.toThrow(/old.*upgrade/)
+      expect((await greenroom('runs', 'retry', 'book', '1', '--dry-run', '--mesh', 'books')).stderr).toMatch(
+        /old.*upgrade/,
+      )
+      await one.retry()
+      await until(one, 'failed')
+      await old.stop('SIGTERM')
+      await using first = await startReplica('first', THIS_BUILD, store, fixture)
+      await one.retry()
+      await expect.poll(() => one.read(), patiently).toMatchObject({ waitingFor: { name: 'approval' } })
+      expect(await runCommand(await releasedBuild('0.6.0'), 'runs', 'show', 'book', '1', '--mesh', 'books')).toContain(
+        'retried',
+      )
+      await first.stop('SIGTERM')
+      await using _again = await startReplica('again', '0.6.0', store, fixture)
+      await one.signal('approval', 'yes')
+      expect(await one.result()).toEqual(['old', 'old', 'first', 'yes'])
+    }
+    await run(repair, { mesh: 'books' })
+  },
+)
+
 test('a start is stored when its last replica has just been killed', async (context) => {
   const store = await newStore('SQLite', context)
   const fixture = new URL('fixtures/ballot.ts', import.meta.url)

@@ -41,7 +41,7 @@ test.each([1, 4, Infinity])(
   },
 )
 
-test('a child that has cleaned up begins again with new keys, whether it failed or was cancelled', async () => {
+test('a child that has cleaned up begins again only with restartChildren, whether it failed or was cancelled', async () => {
   const { step, broken, done, countKeys } = world('ship 1')
   const parcel = declare('parcel', async (flow, at: number) => {
     await step(flow, 'book', `book ${at}`)
@@ -65,7 +65,9 @@ test('a child that has cleaned up begins again with new keys, whether it failed 
     await children[1]!.signal('go')
     await until(run, 'failed')
     broken.clear()
-    await run.retry()
+    expect(await refusalOf(run)).toMatch(/'pages#1\/\d'.*'unbook#1'.*--restart-children/)
+    await expect(run.retry({ restartChildren: true, ignoreCleanUp: true })).rejects.toThrow('either')
+    await run.retry({ restartChildren: true })
     for (const child of children.slice(1)) {
       await until(child, 'waiting')
       await child.signal('go')
@@ -74,6 +76,33 @@ test('a child that has cleaned up begins again with new keys, whether it failed 
   })
   expect(range(3).map((at) => countKeys(`book ${at}`))).toEqual([1, 2, 2])
   expect(done.filter((name) => name.endsWith('2'))).toEqual(['book 2', 'unbook 2', 'book 2', 'ship 2'])
+})
+
+test('a grandchild that has cleaned up is refused, also beside a child that `from` goes into', async () => {
+  const { step, broken, countKeys } = world('save')
+  const page = declare('page', async (flow) => {
+    await step(flow, 'read', flow.key)
+    await step(flow, 'save').finally(() => flow.shield(() => step(flow, 'log')))
+  })
+  const book = declare('book', async (flow) => {
+    for (const outcome of Object.values(await fanOut(flow, page, 2, { settle: true })))
+      if ('error' in (outcome as object)) throw (outcome as { error: unknown }).error
+  })
+  const shelf = declare('shelf', (flow) => flow.call('book', book))
+  const { act } = await serve([shelf, book, page])
+  const countReads = () => range(2).map((at) => countKeys(`1/shelf::book#1/book/book::pages#1/${at}`))
+  await act(async () => {
+    const run = shelf.get('1')
+    await startAndFail(run)
+    broken.clear()
+    expect(await refusalOf(run)).toContain("'book#1/book/pages#1/")
+    await run.retry({ from: 'book/book/pages/0/save' })
+    expect(await until(run, 'failed')).toMatchObject({ error: { code: 'RETRY_REFUSED' } })
+    expect(countReads()).toEqual([1, 1])
+    await run.retry({ restartChildren: true })
+    await run.result()
+    expect(countReads()).toEqual([1, 2])
+  })
 })
 
 test('retried children keep to atOnce, get the arguments of the fixed code, and follow a cancel', async () => {
@@ -182,7 +211,7 @@ test.each([
     await startAndFail(book.get('1'))
     broken.clear()
     done.length = 0
-    expect(await refusalOf(book.get('1'))).toContain("cleaned up with 'unlock#1'")
+    expect(await refusalOf(book.get('1'))).toContain("'unlock#1'")
     await book.get('1').retry(options)
     await until(book.get('1'), 'done')
   })

@@ -155,7 +155,7 @@ test('a fix that would give a branch the result of another is refused', async ()
     },
     async (run) => {
       broken.clear()
-      expect(await refusalOf(run)).toContain("use --from 'save'")
+      expect(await refusalOf(run)).toContain("steps 'save'")
       await run.retry({ from: 'save' })
       expect(await run.result()).toMatchObject(range(3).map((at) => ({ value: `save ${at}` })))
     },
@@ -185,7 +185,7 @@ test.each([
       },
       async (run) => {
         broken.clear()
-        expect(await refusalOf(run)).toMatch(/cleaned up with 'refund#1'|'refund#1'. If that was a clean-up/)
+        expect(await refusalOf(run)).toContain("'refund#1'")
         expect(await run.read()).toMatchObject({ status: 'failed' })
         await run.retry({ from: 'charge' })
         await until(run, 'done')
@@ -194,6 +194,116 @@ test.each([
     expect([done, countKeys('charge')]).toEqual([['check', 'charge', 'refund', 'charge', 'ship'], 2])
   },
 )
+
+test('a refusal lists all steps after the failure, and names no place to go back to', async () => {
+  const { step, broken } = world('ship')
+  await afterFailure(
+    (flow) =>
+      step(flow, 'ship').catch(async () => {
+        await step(flow, 'refund')
+        await step(flow, 'apologise')
+        throw new Error('not sent')
+      }),
+    async (run) => {
+      broken.clear()
+      expect((await refusalOf(run)).match(/'.*?'/g)).toEqual(["'refund#1'", "'apologise#1'"])
+    },
+  )
+})
+
+test('ignoreCleanUp does not repeat the rest of a loop that collects errors', async () => {
+  const { step, broken } = world('ada')
+  await afterFailure(
+    async (flow) => {
+      const errors: unknown[] = []
+      for (const name of ['ada', 'bob']) await step(flow, name).catch((error: unknown) => errors.push(error))
+      if (errors.length > 0) throw new AggregateError(errors)
+    },
+    async (run) => {
+      broken.clear()
+      expect(await refusalOf(run)).not.toContain('--ignore-clean-up')
+      await expect(run.retry({ ignoreCleanUp: true })).rejects.toThrow("'bob#1'")
+    },
+  )
+})
+
+test('branches that went on after the failure of another keep their steps and results', async () => {
+  const { step, broken, done } = world('optional', '0.0', '1.1')
+  const expected = range(3).map((branch) => range(4).map((at) => `${branch}.${at}`))
+  await afterFailure(
+    async (flow) => {
+      await Promise.allSettled([step(flow, 'optional'), flow.step('beside', () => {})])
+      const branches = expected.map(async (names) => {
+        const results = []
+        for (const name of names) results.push(await step(flow, 'work', name))
+        return results
+      })
+      await Promise.allSettled(branches)
+      const results = await Promise.all(branches)
+      await flow.sleep('replay', 1)
+      return results
+    },
+    async (run) => {
+      broken.delete('0.0')
+      await run.retry()
+      await until(run, 'failed')
+      broken.clear()
+      await run.retry()
+      expect(await until(run, 'done')).toMatchObject({ result: expected })
+    },
+  )
+  expect(done.toSorted()).toEqual(expected.flat())
+})
+
+test.each([false, true])(
+  'a clean-up beside other branches is refused, and ignoring it repeats none of them (shield: %s)',
+  async (isShielded) => {
+    const { step, broken, done } = world('a0', 'b0')
+    await afterFailure(
+      async (flow) => {
+        const branches = ['a', 'b', 'c'].map(async (name) => {
+          for (const at of range(3)) await step(flow, `${name}${at}`)
+        })
+        await Promise.all(branches).catch(async (error: unknown) => {
+          await (isShielded ? flow.shield(() => step(flow, 'report')) : step(flow, 'report'))
+          throw error
+        })
+        await flow.sleep('replay', 1)
+      },
+      async (run) => {
+        broken.clear()
+        expect((await refusalOf(run)).match(/'.*?'/g)).toEqual(["'report#1'"])
+        await run.retry({ ignoreCleanUp: true })
+        await until(run, 'done')
+      },
+    )
+    expect([done.length, new Set(done).size]).toEqual([10, 10])
+  },
+)
+
+test.each(['own names', 'one name'])('a limiter that went on after a failure swaps no results (%s)', async (naming) => {
+  const { step, broken, done } = world('0.0')
+  const expected = range(5).map((task) => [`${task}.0`, `${task}.1`])
+  await afterFailure(
+    async (flow) => {
+      const limit = limiter(2)
+      const work = (name: string) => step(flow, naming === 'one name' ? 'work' : name, name)
+      const tasks = expected.map(([first, second]) => limit(async () => [await work(first!), await work(second!)]))
+      await Promise.allSettled(tasks)
+      const results = await Promise.all(tasks)
+      await flow.sleep('replay', 1)
+      return results
+    },
+    async (run) => {
+      broken.clear()
+      const answer = await run.retry().catch(String)
+      if (answer !== true && naming === 'one name') return expect(answer).toContain("steps 'work'")
+      expect(answer).toBe(true)
+      expect(await until(run, 'done')).toMatchObject({ result: expected })
+    },
+  )
+  expect(done).toEqual([...new Set(done)])
+})
 
 test('a failed clean-up is finished first, and naming the failed step then goes on under its key', async () => {
   const { step, broken, done, countKeys } = world('ship', 'report')
@@ -271,6 +381,7 @@ test('a retry needs end and its own right, `from` also that to restart, and a re
   await replica.act(() => run.start().then(() => run.result()))
   for (const right of ['end', 'call job#$retry', 'call job#$restart']) {
     await expect(visitor.act(() => run.retry({ from: 'a' }))).rejects.toMatchObject({ cause: { right } })
+    await expect(visitor.act(() => run.retry({ restartChildren: true }))).rejects.toMatchObject({ cause: { right } })
     await replica.act(async () => await issueGrant({ to: (await waitForActor('visitor')).id, can: [right] }))
   }
   for (const _ of range(2)) {
