@@ -77,14 +77,14 @@ async function earlierFailures(
 ): Promise<OperationEntry[]> {
   const candidates = failuresInGroups(draft, trace).filter((entry) => !last.has(entry))
   let [low, high] = [0, candidates.length]
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2)
+  for (let middle = 0; low < high; middle = Math.floor((low + high) / 2)) {
     const { work, shiftedStep } = await findDependents(row, draft, trace, candidates.slice(middle))
     if (work.length === 0 && shiftedStep === undefined) high = middle
+    // The last failure may be in the clean-up of one that stays. No other step may run again beside that clean-up.
+    else if (last.size > 0) return []
     else low = middle + 1
   }
-  // The last failure may be in the clean-up of one that stays. No other step may run again beside that clean-up.
-  return low > 0 && last.size > 0 ? [] : candidates.slice(low)
+  return candidates.slice(low)
 }
 
 /** The failures that the code has got after it asked for its last work. */
