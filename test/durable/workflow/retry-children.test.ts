@@ -82,7 +82,11 @@ test('a grandchild that has cleaned up is refused, also beside a child that `fro
   const { step, broken, countKeys } = world('save')
   const page = declare('page', async (flow) => {
     await step(flow, 'read', flow.key)
-    await step(flow, 'save').finally(() => flow.shield(() => step(flow, 'log')))
+    try {
+      await step(flow, 'save')
+    } finally {
+      await flow.shield(() => step(flow, 'log'))
+    }
   })
   const book = declare('book', async (flow) => {
     for (const outcome of Object.values(await fanOut(flow, page, 2, { settle: true })))

@@ -296,10 +296,9 @@ test.each(['own names', 'one name'])('a limiter that went on after a failure swa
     },
     async (run) => {
       broken.clear()
-      const answer = await run.retry().catch(String)
-      if (answer !== true && naming === 'one name') return expect(answer).toContain("steps 'work'")
-      expect(answer).toBe(true)
-      expect(await until(run, 'done')).toMatchObject({ result: expected })
+      const answer = await run.retry().then(() => until(run, 'done').then(({ result }) => result), String)
+      const refusal: unknown = expect.stringContaining("steps 'work'")
+      expect(answer).toBeOneOf(naming === 'one name' ? [expected, refusal] : [expected])
     },
   )
   expect(done).toEqual([...new Set(done)])

@@ -102,7 +102,8 @@ test('after a retry, the tree has the new signals and results, and its nursery i
     await until(child.get('1/job::count#1/count'), 'waiting')
     expect((await readValues()).map(({ text }) => text)).toEqual(['[]', "'good'", "'good'"])
     const rows = (await (await waitForActor('a')).call('greenroom#runTree', 'job', '1', true)) as TreeRow[]
-    expect(rows.slice(1).map(({ name, status }) => `${name} ${status}`)).toEqual([
+    expect(rows.slice(1).map(({ name, status = '' }) => `${name} ${status}`.trim())).toEqual([
+      'retried --from "vote"',
       'vote done',
       'echo done',
       'count running',
