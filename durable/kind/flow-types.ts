@@ -31,8 +31,8 @@ export interface Flow<Signals = AnySignals> {
    * A receiver gets an `InvalidArgument` in place of a stream, a promise or headers. A child or a restart gets an object's
    * fields, and refuses one that stands for a text or a number: give it `String(amount)` for a Decimal.
    *
-   * Steps that overlap run together, up to 100 at a time, and none settles until all have ended. Failures then settle first,
-   * and cancel no other step. During a `Promise.race` or `Promise.any`, the steps settle in the order of their ends. The run
+   * Steps that overlap run together, up to 100 at a time, and none settles until all have ended. A failure then settles before
+   * the steps that ended later, and cancels none. During a `Promise.race` or `Promise.any`, the steps settle in the order of their ends. The run
    * becomes `stuck` if a branch loses a race only because its next step had to wait, or if nothing awaits a failure.
    *
    * Its calls to entities commit once if each attempt passes the same arguments or the same `id`. That holds for as long as
@@ -115,7 +115,7 @@ export interface Flow<Signals = AnySignals> {
     body: (nursery: FlowNursery<Result>) => unknown,
     options?: FlowNurseryOptions,
   ): Promise<Record<string, Result>>
-  /** Runs clean-up, whose operations ignore the cancels of the run and of the nurseries around it. It first waits until the other branches have no further step, unless it directly follows a failure that has not left its own branch. */
+  /** Runs clean-up, whose operations ignore the cancels of the run and of the nurseries around it. It first waits until the other branches have no further step. Inside a branch of a `Promise.all` that is still open, it waits only for their next wave. */
   shield<Result>(body: () => Result): Promise<Awaited<Result>>
   /**
    * Sets the run's `shown`, which callers read, watch and query. It commits with the next operation, or within about a second

@@ -111,8 +111,11 @@ export class Execution {
       keyId: undone === undefined ? id : `${id}~${undone}`,
     } as const
     let ending = await this.#sequencer.step(operation, code, around)
-    for (let retries = 1; ending.isRetried === true; retries++)
+    for (let retries = 1; ending.isRetried === true; retries++) {
+      const held = this.#sequencer.holdRetry(ending.id!)
+      if (held !== undefined) await held
       ending = await this.#sequencer.step({ ...operation, id: retriedId(id, retries) }, code, around)
+    }
     if (ending.place !== undefined) this.#places.note(ending.error, ending.place)
     return valueOf(ending)
   }
@@ -177,11 +180,15 @@ export class Execution {
       undone: this.#journal.undone,
     })
     sequencer.blocks = inside.blocks
-    const outcome = await outcomeOf(this.#branches.run(inside, () => body(handleOf(block))))
-    this.#effects.observer?.noteBlockEnded(outcome)
-    await sequencer.untilQuiet()
-    const hasFailed = block.close(outcome)
-    const joined = await sequencer.alone({ type: 'join', id: joinId(id), scopes, nursery: id, hasFailed }, inside)
+    // Branches can outlast a block that throws, so they need its scope until the join.
+    const joined = await this.#branches.run(inside, async () => {
+      const runBody = async (): Promise<unknown> => await body(handleOf(block))
+      const outcome = await outcomeOf(runBody())
+      this.#effects.observer?.noteBlockEnded(outcome)
+      await sequencer.untilQuiet()
+      const hasFailed = block.close(outcome)
+      return await sequencer.alone({ type: 'join', id: joinId(id), scopes, nursery: id, hasFailed }, inside)
+    })
     sequencer.blocks = around.blocks
     return { value: block.conclude(joined, this.#journal.takeChildren(id)) }
   }

@@ -112,7 +112,7 @@ export class PromiseWatch {
   get decidedRaces(): DecidedRace[] {
     const inputsOfRaces = this.#ended.filter(({ role }) => role === 'race').map(({ inputs }) => inputs!)
     return inputsOfRaces.map((inputs) => ({
-      isWonByStep: inputs.some((one) => !isPending(one) && one.origin === 'operation'),
+      isWonByStep: inputs.some((one) => isUnusedResult(one) || (!isPending(one) && one.role === 'operation')),
       hasDroppedLoser: () => inputs.some((one) => isPending(one) && one.handlers === 1 && one.origin !== 'custom'),
     }))
   }

@@ -6,6 +6,7 @@ import type { Definition } from '../kind/workflow-definition.ts'
 import { isRemoved } from './changes.ts'
 import type { Ending, Journal, OperationEntry } from './journal.ts'
 import { Replacements } from './replacements.ts'
+import { RetryPoints } from './retry-points.ts'
 import { type GroupMark, nurseryOf, type Run, waitsOf } from './run.ts'
 
 type Type = OperationEntry['type']
@@ -25,6 +26,7 @@ export class Replay {
   /** The ids of the nurseries that were open when it began. */
   readonly openNurseries: readonly string[]
   readonly replacements: Replacements | undefined
+  readonly retries: RetryPoints
   readonly #run: Run
   readonly #journal: Journal
   readonly #definition: Definition
@@ -44,6 +46,7 @@ export class Replay {
     this.#begun = new Set(waits.map(({ id }) => id))
     this.#run = run
     this.openNurseries = run.nurseries.map(({ id }) => id)
+    this.retries = new RetryPoints(definition, journal)
     const mayReplace = definition.added.size > 0 && definition.removed.size > 0
     this.replacements = mayReplace ? new Replacements(definition, journal, run) : undefined
     for (const { id, group } of [...journal.operations.values(), ...waits]) this.#note(id, group)

@@ -49,7 +49,7 @@ export class Sequencer {
   #hasRunSteps = false
 
   constructor(run: Run, replay: Replay, effects: Effects, watch: PromiseWatch) {
-    this.time = run.round?.at ?? run.begunAt ?? 0
+    this.time = Math.max(run.round?.at ?? run.begunAt ?? 0, replay.retries.time)
     this.#replay = replay
     this.#effects = effects
     this.#hasShown = run.shown !== undefined
@@ -83,6 +83,15 @@ export class Sequencer {
     })
   }
 
+  /**
+   * Returns a promise if a retried step must wait until the other branches have used their stored steps. Its own next steps
+   * could otherwise take their numbers. Code that does not get there is found out once it has no further step.
+   */
+  holdRetry(id: string): Promise<void> | undefined {
+    const reached = this.#replay.retries.waitOf(id)
+    return reached && this.#watch.outside(() => Promise.race([reached, this.#steps.untilQuiet()]))
+  }
+
   /** Runs an operation that nothing may overlap. */
   async alone(operation: Operation, around: Surroundings): Promise<Ending> {
     if (this.#watch.mayHaveStragglers && Turn.current() === undefined) await this.#steps.untilQuiet()
@@ -108,6 +117,8 @@ export class Sequencer {
     if (!this.#admits(operation, around)) return await never()
     const ended = this.#queue.then(async () => await this.#match(operation))
     this.#queue = ended
+    // The code need not await it, so only its call is at the same point of every replay.
+    this.#passForRetries(operation.id)
     const ending = await ended
     return this.#isHalted ? await never() : this.#answer(operation, ending)
   }
@@ -293,7 +304,13 @@ export class Sequencer {
 
   #notePassed({ id, at = 0, ms = 0 }: Ending): void {
     if (id !== undefined) this.#replay.replacements?.notePassed(id)
+    if (id !== undefined) this.#passForRetries(id)
     this.time = Math.max(this.time, at + ms)
+  }
+
+  #passForRetries(id: string): void {
+    this.#replay.retries.notePassed(id)
+    this.time = Math.max(this.time, this.#replay.retries.time)
   }
 }
 

@@ -228,11 +228,9 @@ export class Steps {
     const doubtful: DecidedRace[] = []
     let delayed: Member | undefined
     for (const member of byEnd) {
-      const called = this.group?.members.length ?? 0
+      delayed = this.group?.members[0]
       await this.#answerPart([member])
-      const { decidedRaces } = this.#watch
-      if (decidedRaces.length === 0) delayed ??= this.group?.members[called]
-      else if (delayed !== undefined) doubtful.push(...decidedRaces)
+      if (delayed !== undefined) doubtful.push(...this.#watch.decidedRaces)
     }
     const unfair = doubtful.filter(({ hasDroppedLoser }) => hasDroppedLoser())
     if (unfair.length === 0) return

@@ -28,6 +28,8 @@ interface Line<Stored extends Entry = Entry> {
 export class Draft {
   /** Set if it has marks that release 0.5.0 would misread. */
   hasMarks = false
+  /** Set if a kill may have interrupted a step, which then has no entry. */
+  hasInterruptedStep = false
   /** The operations that will run again under their idempotency keys, by id. */
   readonly repeated = new Map<string, OperationEntry>()
   readonly #args: readonly unknown[] | undefined
@@ -114,7 +116,7 @@ export class Draft {
     const tail = bytesOf(this.#lines)
     const journal = new Journal(host.loadTimer, path)
     await journal.catchUp({ ...run, pages: firstPage, entries: firstEntry + tail.length, tail })
-    for (const entry of failures) journal.operations.set(entry.id, { ...entry, isRetried: true })
+    for (const { id } of failures) journal.operations.set(id, { ...journal.operations.get(id)!, isRetried: true })
     const steps = [...this.marked, ...failures.map(({ id }) => id)]
     journal.retries.push({
       entry: { type: 'retry', id: '', steps, ...clock },

@@ -75,7 +75,7 @@ async function earlierFailures(
   trace: Trace,
   last: ReadonlySet<OperationEntry>,
 ): Promise<OperationEntry[]> {
-  const candidates = failuresInGroups(draft, trace).filter((entry) => !last.has(entry))
+  const candidates = failuresInGroups(draft, trace).filter((entry) => !last.has(entry) && !isInRace(entry))
   let [low, high] = [0, candidates.length]
   for (let middle = 0; low < high; middle = Math.floor((low + high) / 2)) {
     const { work, shiftedStep } = await findDependents(row, draft, trace, candidates.slice(middle))
@@ -92,11 +92,15 @@ function lastFailures(draft: Draft, trace: Trace): OperationEntry[] {
   const work = draft.operations.filter((entry) => isWork(entry) && trace.calls.has(entry.id))
   const lastWorkAt = work.reduce((last, { id }) => Math.max(last, trace.askedAt(id)), 0)
   const last = failuresOf(draft).filter(({ id }) => trace.answeredAt(id) > lastWorkAt)
-  // A timeout after which the code goes on is an answer, and must not be waited for again.
-  const isAnswer = last.some((entry) => isTimeout(entry)) && trace.failure === undefined
+  // A timeout after which the code goes on is an answer, and must not be waited for again. Nor must a race's loser run again.
+  const isAnswer = last.some((entry) => isTimeout(entry) || isInRace(entry)) && trace.failure === undefined
   return isAnswer ? last.filter(({ id }) => !trace.calls.has(id)) : last
 }
 
 function isTimeout(entry: OperationEntry): boolean {
   return entry.cause === 'timeout' || (entry.type === 'receive' && isWork(entry))
+}
+
+function isInRace({ group }: OperationEntry): boolean {
+  return group?.[3] === true
 }

@@ -97,6 +97,8 @@ async function planWithout(row: RunView, wishes: Wishes, ignored: readonly Opera
     draft.remove(unreached.id)
     return { draft, nurseries: [], starts: [], finishesCleanUp: false }
   }
+  const hasOpenStep = before.calls.values().some(({ operation: { type, id } }) => type === 'step' && !draft.get(id))
+  draft.hasInterruptedStep = hasOpenStep && run.status === 'cancelled' && target === undefined
   if (target !== undefined) goBack(draft, before, target)
   for (const entry of ignored) draft.undo(entry)
   checkReached(draft, before, definition)
@@ -117,8 +119,8 @@ async function planWithout(row: RunView, wishes: Wishes, ignored: readonly Opera
 
 /** A step may have passed `flow.now()` to an entity. With another time, that call would commit again. */
 function clockAfter({ now }: RunView, draft: Draft, starts: Plan['starts']): Partial<RetryEntry> {
-  const setsTime = draft.repeated.values().every(({ type, hasCalls }) => type !== 'step' || hasCalls === false)
-  return { at: now, setsTime, lastStart: starts.at(-1)?.id }
+  const hasNoCalls = draft.repeated.values().every(({ type, hasCalls }) => type !== 'step' || hasCalls === false)
+  return { at: now, setsTime: hasNoCalls && !draft.hasInterruptedStep, lastStart: starts.at(-1)?.id }
 }
 
 function checkedArguments({ kind }: RunView, args: readonly unknown[]): readonly unknown[] {

@@ -20,10 +20,13 @@ export class CleanedUp extends RetryRefusal {
     this.ignorable = ignorable
   }
 
-  /** The refusal that `ignoreCleanUp` overrides. */
+  /** The refusal that `ignoreCleanUp` overrides. Steps outside a shield may be the rest of a loop, so it is not advised for those. */
   static with(work: readonly OperationEntry[]): CleanedUp {
+    const cure = work.every(({ isShielded }) => isShielded === true)
+      ? 'If all of that has undone nothing and is safe to run a second time with new idempotency keys, add --ignore-clean-up. Otherwise'
+      : 'To do work again,'
     return new CleanedUp(
-      `it has run ${listOperations(work)} after its failure, so going on could build on work that was undone. If all of that has undone nothing and is safe to run a second time with new idempotency keys, add --ignore-clean-up. Otherwise ${GO_BACK}`,
+      `it has run ${listOperations(work)} after its failure, so going on could build on work that was undone. ${cure} ${GO_BACK}`,
       work,
     )
   }

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { entity, type Self, type WorkflowRun } from '../../../index.ts'
+import { entity, type Self, type WorkflowRun, waitForActor } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { startAndFail, world } from './retry-support.ts'
-import { declare, serve, until } from './support.ts'
+import { declare, gate, serve, until } from './support.ts'
 
 /** Retries a run once the clock is past its failure, and returns the time of that failure. */
 async function retryLater(run: WorkflowRun) {
@@ -78,6 +78,28 @@ test('a call to an entity with flow.now() commits once through a retry', async (
   await act(async () => {
     await startAndFail(job.get('1'))
     broken.clear()
+    await retryLater(job.get('1'))
+    expect(await job.get('1').result()).toBe(1)
+  })
+})
+
+test('a killed step keeps its time in a retry, so that its call to an entity commits once', async () => {
+  const held = gate()
+  const add = (self: Self<number[]>, at: number) => self.state.push(at)
+  const stamps = entity(import.meta, 'stamps', { add }, { initial: (): number[] => [] })
+  const job = declare('job', (flow) =>
+    flow.step('stamp', async () => {
+      const count = await stamps.get('1').run(add, flow.now())
+      await held.pass()
+      return count
+    }),
+  )
+  const { act } = await serve([job, stamps])
+  await act(async () => {
+    await job.get('1').start()
+    await held.untilArrived()
+    await (await waitForActor('a')).call('greenroom#runRepair', 'kill', 'job', '1')
+    held.open()
     await retryLater(job.get('1'))
     expect(await job.get('1').result()).toBe(1)
   })

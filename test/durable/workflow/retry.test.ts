@@ -227,6 +227,18 @@ test('ignoreCleanUp does not repeat the rest of a loop that collects errors', as
   )
 })
 
+test('a refusal does not advise ignoreCleanUp for a loop that throws its first error', async () => {
+  const { step } = world('ada')
+  await afterFailure(
+    async (flow) => {
+      const errors: Error[] = []
+      for (const name of ['ada', 'bob']) await step(flow, name).catch((error: Error) => errors.push(error))
+      throw errors[0]!
+    },
+    async (run) => expect(await refusalOf(run)).toMatch(/^(?!.*--ignore-clean-up).*'bob#1'/),
+  )
+})
+
 test('branches that went on after the failure of another keep their steps and results', async () => {
   const { step, broken, done } = world('optional', '0.0', '1.1')
   const expected = range(3).map((branch) => range(4).map((at) => `${branch}.${at}`))
@@ -302,6 +314,23 @@ test.each(['own names', 'one name'])('a limiter that went on after a failure swa
     },
   )
   expect(done).toEqual([...new Set(done)])
+})
+
+test.each(['bug', 'ship'])('the failed loser of Promise.any stays failed in a retry after %s', async (fault) => {
+  const { step, bug, broken, done } = world('card', fault)
+  await afterFailure(
+    async (flow) => {
+      await Promise.any([step(flow, 'card'), step(flow, 'invoice')])
+      bug()
+      await step(flow, 'ship')
+    },
+    async (run) => {
+      broken.clear()
+      await run.retry()
+      await until(run, 'done')
+    },
+  )
+  expect(done).toEqual(['invoice', 'ship'])
 })
 
 test('a failed clean-up is finished first, and naming the failed step then goes on under its key', async () => {

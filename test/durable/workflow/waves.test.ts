@@ -176,6 +176,17 @@ describe('a race', () => {
     expect(ran).toEqual(['authorize', 'slow'])
   })
 
+  test('is stuck if a step for a deadline has delayed the rival of its second race', async () => {
+    const { ran, play } = witness()
+    const program: Program = async (step) => {
+      const deadline = step('slow')
+      for (const name of ['reserve', 'pay']) await Promise.race([step(name), deadline])
+      await step('report')
+    }
+    expect((await endOf(play(program), 'stuck')).problem).toMatch(/'pay'.*first: true/)
+    expect(ran).toEqual(['reserve', 'slow'])
+  })
+
   test('is stuck if it begins after the wave of its steps', async () => {
     const program: Program = async (step) => {
       const rivals = [step('slow'), step('quick')]
