@@ -4,9 +4,12 @@ import { eventually } from '../../support/eventually.ts'
 import { startAndFail, world } from './retry-support.ts'
 import { declare, gate, serve, until } from './support.ts'
 
+const add = (self: Self<number[]>, at: number) => self.state.push(at)
+const stamps = entity(import.meta, 'stamps', { add }, { initial: (): number[] => [] })
+
 /** Retries a run once the clock is past its failure, and returns the time of that failure. */
-async function retryLater(run: WorkflowRun) {
-  const failedAt = (await until(run, 'failed')).endedAt!.getTime()
+async function retryLater(run: WorkflowRun, status: 'failed' | 'cancelled' = 'failed') {
+  const failedAt = (await until(run, status)).endedAt!.getTime()
   await eventually('the clock has moved', () => Date.now() > failedAt + 20)
   await run.retry()
   return failedAt
@@ -69,8 +72,6 @@ test('a child that is named by flow.now() goes on, and the block after its start
 
 test('a call to an entity with flow.now() commits once through a retry', async () => {
   const { bug, broken } = world('bug')
-  const add = (self: Self<number[]>, at: number) => self.state.push(at)
-  const stamps = entity(import.meta, 'stamps', { add }, { initial: (): number[] => [] })
   const job = declare('job', (flow) =>
     flow.step('stamp', () => stamps.get('1').run(add, flow.now()).finally(bug), { attempts: 1 }),
   )
@@ -85,8 +86,6 @@ test('a call to an entity with flow.now() commits once through a retry', async (
 
 test('a killed step keeps its time in a retry, so that its call to an entity commits once', async () => {
   const held = gate()
-  const add = (self: Self<number[]>, at: number) => self.state.push(at)
-  const stamps = entity(import.meta, 'stamps', { add }, { initial: (): number[] => [] })
   const job = declare('job', (flow) =>
     flow.step('stamp', async () => {
       const count = await stamps.get('1').run(add, flow.now())
@@ -100,7 +99,7 @@ test('a killed step keeps its time in a retry, so that its call to an entity com
     await held.untilArrived()
     await (await waitForActor('a')).call('greenroom#runRepair', 'kill', 'job', '1')
     held.open()
-    await retryLater(job.get('1'))
+    await retryLater(job.get('1'), 'cancelled')
     expect(await job.get('1').result()).toBe(1)
   })
 })
