@@ -6,39 +6,7 @@ import { isError } from '../../node/errors/is-error.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { callingBuiltIn } from './call-site.ts'
-
-/**
- * `all`, `race` and `custom` are joins, which may wait for several branches. Libraries construct custom ones. A relay awaits
- * other promises without a call of the hooks. An operation is what `flow` returns.
- */
-type Role = 'all' | 'race' | 'custom' | 'relay' | 'operation' | 'plain'
-
-/** By the built-in function that creates a promise. */
-const ROLES = new Map<string | null | undefined, Role>([
-  ['all', 'all'],
-  ['allSettled', 'all'],
-  ['race', 'race'],
-  ['any', 'race'],
-  ['Promise', 'custom'],
-  ['withResolvers', 'custom'],
-  ['fromAsync', 'relay'],
-  ['disposeAsync', 'relay'],
-])
-
-interface Watched {
-  readonly promise: Promise<unknown>
-  readonly watch: PromiseWatch
-  readonly role: Role
-  /** The role at the start of its chain of `then`. */
-  readonly origin: Role
-  /** The promise that it handles. */
-  parent: Watched | undefined
-  /** Set for `all` and `race`. */
-  readonly inputs: Watched[] | undefined
-  handlers: number
-  /** Counts settlements. It is 0 while the promise is pending. */
-  settledAt: number
-}
+import { isPending, isUnusedResult, Records, type Role, roleOf, type Watched } from './watched-promise.ts'
 
 export interface DecidedRace {
   /** False if the winner is a function, or a library's promise. */
@@ -47,7 +15,6 @@ export interface DecidedRace {
   readonly hasDroppedLoser: () => boolean
 }
 
-const watched = new WeakMap<object, Watched>()
 /** By the scope of each function whose code may be running. */
 const active = new Map<CancelScope, PromiseWatch>()
 let settlements = 0
@@ -139,7 +106,7 @@ export class PromiseWatch {
   /** Watches the promise that the code gets for an operation. */
   adopt<T>(promise: Promise<T>): Promise<T> {
     this.#activate()
-    if (!watched.has(promise)) this.#add(promise, undefined, 'operation')
+    if (Records.of(promise) === undefined) this.#add(promise, undefined, 'operation')
     return promise
   }
 
@@ -169,7 +136,7 @@ export class PromiseWatch {
 
   static #onInit(this: void, promise: Promise<unknown>, handled: Promise<unknown> | undefined): void {
     if (isIgnoring) return
-    const parent = handled && watched.get(handled)
+    const parent = handled && Records.of(handled)
     if (parent !== undefined) parent.handlers += 1
     const scope = currentScope()
       .lineage()
@@ -181,11 +148,11 @@ export class PromiseWatch {
   }
 
   static #onSettled(this: void, promise: Promise<unknown>): void {
-    const one = watched.get(promise)
-    if (one !== undefined) one.watch.#settle(one)
+    const one = Records.of(promise)
+    one?.onSettled(one)
   }
 
-  #settle(one: Watched): void {
+  readonly #settle = (one: Watched): void => {
     const { parent, role, inputs } = one
     one.settledAt = ++settlements
     one.parent = undefined
@@ -205,8 +172,8 @@ export class PromiseWatch {
   #add(promise: Promise<unknown>, parent: Watched | undefined, role: Role): void {
     const inputs = role === 'all' || role === 'race' ? [] : undefined
     const origin = parent?.origin ?? role
-    const one: Watched = { promise, watch: this, role, origin, parent, inputs, handlers: 0, settledAt: 0 }
-    watched.set(promise, one)
+    const one: Watched = { promise, onSettled: this.#settle, role, origin, parent, inputs, handlers: 0, settledAt: 0 }
+    Records.add(one)
     this.#created.push(one)
     if (inputs !== undefined || role === 'custom') this.#joins.add(one)
     // Such a join handles its inputs right after its creation.
@@ -277,21 +244,6 @@ export class PromiseWatch {
     if (isError(error) && 'suppressed' in error && 'error' in error)
       for (const part of [error.error, error.suppressed]) this.#noteRelayed(part, at)
   }
-}
-
-function isPending({ settledAt }: Watched): boolean {
-  return settledAt === 0
-}
-
-/** Whether a race's input is a step that has ended, and that the code has not used before. */
-function isUnusedResult(one: Watched): boolean {
-  return one.origin === 'operation' && !isPending(one) && one.handlers === 1
-}
-
-function roleOf(creator: NodeJS.CallSite | undefined): Role {
-  // This serves `for await` over a list of promises.
-  if (creator?.getTypeName() === 'Async-from-Sync Iterator') return 'relay'
-  return ROLES.get(creator?.getFunctionName()) ?? 'plain'
 }
 
 /** Resolves when no microtask is left, before any timer or I/O. Call it from a microtask. */
