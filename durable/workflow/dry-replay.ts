@@ -1,10 +1,12 @@
 // Replays a run up to its first effect, which is not performed: no step runs, and nothing is stored.
 import type { Kind } from '../kind/kind.ts'
+import { nameOf, numberOf } from '../kind/run-names.ts'
 import { pathOf } from '../store/format.ts'
-import { describeNewWait } from './changes.ts'
+import { describeNewWait, waitsInVain } from './changes.ts'
 import { type Effects, never } from './effects.ts'
 import { Execution } from './flow.ts'
 import { Journal, type LoadTimer, PageMissing } from './journal.ts'
+import { ownCopyOf } from './replay.ts'
 import type { FoundRun } from './run-finder.ts'
 
 /** Returns why the code of `kind` does not fit a run, if it does not. @param warn gets the rest of a sentence that begins with the run */
@@ -23,8 +25,9 @@ export async function dryReplay(
     throw error
   }
   const verdict = Promise.withResolvers<string | undefined>()
+  let isGuessing = false
   const stop = async (problem?: string): Promise<never> => {
-    verdict.resolve(problem)
+    verdict.resolve(isGuessing ? undefined : problem)
     return await never()
   }
   const fits = async (): Promise<never> => await stop()
@@ -34,7 +37,14 @@ export async function dryReplay(
       if (warning !== undefined) warn?.(warning)
       return await fits()
     },
-    runSteps: fits,
+    // The wait that replaces a removed one may come after added steps.
+    async runSteps({ members }) {
+      const { added } = kind.workflow!
+      const areAdded = members.every(({ operation }) => numberOf(operation.id) === 1 && added.has(nameOf(operation.id)))
+      if (!areAdded || !waitsInVain(kind.workflow!, run)) return await fits()
+      isGuessing = true
+      for (const member of members) member.ending ??= { value: ownCopyOf(added.get(nameOf(member.operation.id))) }
+    },
     finish: fits,
     restart: fits,
     misfit: stop,

@@ -156,7 +156,7 @@ export class Replay {
 }
 
 /** Keeps one run's changes from reaching the next. A value that a copy would alter, such as an instance, stays shared. */
-function ownCopyOf(value: unknown): unknown {
+export function ownCopyOf(value: unknown): unknown {
   try {
     const copy = copyValue(value, 'value')
     return isDeepStrictEqual(copy, value) ? copy : value

@@ -1,12 +1,13 @@
 // Refuses a retry that would be unsafe, or could only fail again.
 import { Cancelled, describeError } from '../../../node/errors/errors.ts'
 import { isError } from '../../../node/errors/is-error.ts'
-import { baseNameOf, joinId, showId, treePrefix } from '../../kind/run-names.ts'
+import { baseNameOf, joinId, operationId, showId, treePrefix } from '../../kind/run-names.ts'
 import { hasEnded } from '../../kind/run-state.ts'
 import type { Definition } from '../../kind/workflow-definition.ts'
 import { pathOf } from '../../store/format.ts'
 import { isRemoved } from '../changes.ts'
 import type { OperationEntry } from '../journal.ts'
+import { RUN_SCOPE } from '../run.ts'
 import type { Draft, RunView } from './draft.ts'
 import { failuresInGroups, failuresOf, findDependents, isWork } from './failures.ts'
 import { CleanedUp, GO_BACK, listOperations, RetryRefusal } from './refusal.ts'
@@ -30,15 +31,30 @@ export async function checkKillIsOver({ run, kind, self, host }: RunView, draft:
 
 /** Checks that the code still asks for all that the run has done. @throws RetryRefusal */
 export function checkReached(draft: Draft, trace: Trace, definition: Definition): void {
-  const missed = draft.operations.filter(
-    (entry) => isWork(entry) && !trace.calls.has(entry.id) && !isRemoved(definition, entry.id),
-  )
-  const last = draft.operations.findLast((entry) => isWork(entry))
+  const work = draft.operations.filter((entry) => isWork(entry))
+  const cleanUpAt = work.findLastIndex(({ isShielded }) => isShielded !== true) + 1
+  const isReached = ({ id }: OperationEntry, at: number): boolean => {
+    const scopes = trace.calls.get(id)?.operation.scopes
+    // A step of the clean-up does not count for another one that has its name.
+    return scopes !== undefined && (at < cleanUpAt || scopes[0] !== RUN_SCOPE)
+  }
+  const missed = work.filter((entry, at) => !isReached(entry, at) && !isRemoved(definition, entry.id))
   if (missed.length === 0) return
-  const isAtEnd = missed.at(-1) === last
+  const isAtEnd = missed.at(-1) === work.at(-1)
   if (isAtEnd && areShielded(missed)) throw CleanedUp.with(missed)
   const message = `it has run ${listOperations(missed)}, which its code no longer reaches. If the code has changed there, declare that in 'changes', as with renamed: { oldName: 'newName' }. After a clean-up, ${GO_BACK}`
   throw isAtEnd ? new CleanedUp(message) : new RetryRefusal(message)
+}
+
+/** Checks that a fix gives no step the number of another, as when a loop no longer skips an item. @throws CleanedUp */
+export function checkNumbers(draft: Draft, trace: Trace): void {
+  const steps = draft.operations.filter(
+    (one) => one.type === 'step' && !one.group && isWork(one) && trace.calls.has(one.id),
+  )
+  const early = steps.filter(({ id }, at) => at > 0 && trace.answeredAt(id) < trace.askedAt(steps[at - 1]!.id))
+  const names = early.map(({ id }) => baseNameOf(id))
+  const shifted = trace.shiftedStep ?? names.find((name) => trace.calls.has(operationId(name, 2)))
+  if (shifted !== undefined) throw new CleanedUp(describeShift(shifted))
 }
 
 /** Checks that the code has done no work after a cancel that the retry takes back. @param scopes the cancelled ones @throws CleanedUp */
@@ -58,7 +74,7 @@ export function checkCancels(draft: Draft, trace: Trace, scopes: readonly string
 /** Checks that the code does new work, or returns. @param before the replay of the unchanged journal @throws RetryRefusal */
 export async function checkGoesOn(row: RunView, draft: Draft, before: Trace, trace: Trace): Promise<void> {
   const { failure, problem } = trace
-  if (trace.shiftedStep !== undefined) throw new RetryRefusal(describeShift(trace.shiftedStep))
+  if (trace.shiftedStep !== undefined) throw new CleanedUp(describeShift(trace.shiftedStep))
   if (problem !== undefined) throw new RetryRefusal(problem)
   if (failure === undefined) return
   const stillThrows = `its code still throws (${describeError(failure.error)})`

@@ -7,7 +7,7 @@ import type { OperationEntry, RetryEntry } from '../journal.ts'
 import type { StartOperation } from '../operation-types.ts'
 import type { RunRow } from '../run-row.ts'
 import { type OpenNursery, RUN_SCOPE } from '../run.ts'
-import { checkCancels, checkGoesOn, checkKillIsOver, checkReached } from './check-plan.ts'
+import { checkCancels, checkGoesOn, checkKillIsOver, checkNumbers, checkReached } from './check-plan.ts'
 import { Draft, type RunView } from './draft.ts'
 import { failuresOf, takeBackFailures } from './failures.ts'
 import { findTarget, goBack, type Target } from './go-back.ts'
@@ -102,6 +102,7 @@ async function planWithout(row: RunView, wishes: Wishes, ignored: readonly Opera
   if (target !== undefined) goBack(draft, before, target)
   for (const entry of ignored) draft.undo(entry)
   checkReached(draft, before, definition)
+  if (target === undefined) checkNumbers(draft, before)
 
   const failures = await takeBackFailures(row, draft, before)
   const finishesCleanUp =
@@ -113,7 +114,10 @@ async function planWithout(row: RunView, wishes: Wishes, ignored: readonly Opera
     .filter((operation) => operation.type === 'start')
     .filter(({ id }) => draft.repeated.get(id)?.workflow !== undefined)
   const journal = await draft.read([], clockAfter(row, draft, starts))
-  await checkGoesOn(row, draft, before, await Trace.of(row, journal, nurseries))
+  const after = await Trace.of(row, journal, nurseries)
+  // A branch can clean up after the function has thrown.
+  if (finishesCleanUp && failures.every(({ id }) => after.calls.has(id))) after.failure = undefined
+  await checkGoesOn(row, draft, before, after)
   return { draft, nurseries, starts, finishesCleanUp }
 }
 

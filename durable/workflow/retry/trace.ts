@@ -2,6 +2,7 @@
 // An operation can depend only on those that were answered before the code asked for it.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { Cancelled } from '../../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
 import { baseNameOf, firstTryOf } from '../../kind/run-names.ts'
@@ -42,8 +43,11 @@ export class Trace implements Effects, Observer {
   #time = 0
   #lastAnswered = ''
   #blockFailure: Trace['failure']
-  /** The steps since the last answer, with the sizes of their stored groups. It is undefined unless they follow a group. */
-  #wave: { readonly name: string; readonly size: number | undefined }[] | undefined
+  /** The steps since the last answer, with the sizes of their stored groups. */
+  #wave: { readonly name: string; readonly size: number | undefined }[] = []
+  #followsGroup = false
+  /** Set once a retried step has been cancelled. Its `catch` would seem to run without the stored failure. */
+  #isFrozen = false
 
   private constructor(journal: Journal) {
     this.#journal = journal
@@ -74,6 +78,7 @@ export class Trace implements Effects, Observer {
   }
 
   noteAsked(operation: Operation): void {
+    if (this.#isFrozen) return
     const { type, id } = operation
     const entry = this.#journal.operations.get(id)
     this.calls.set(id, {
@@ -83,12 +88,18 @@ export class Trace implements Effects, Observer {
       answeredAt: Infinity,
       errors: [],
     })
-    // A retried step keeps its number.
-    if (type === 'step' && (entry !== undefined || id === firstTryOf(id)))
-      this.#wave?.push({ name: baseNameOf(id), size: entry && (entry.group?.[1] ?? 1) })
+    // A retried step keeps its number. One that a cancel has refused does not name its group.
+    if (
+      type === 'step' &&
+      !(entry?.error instanceof Cancelled && entry.group === undefined) &&
+      (entry !== undefined || id === firstTryOf(id))
+    )
+      this.#wave.push({ name: baseNameOf(id), size: entry && (entry.group?.[1] ?? 1) })
   }
 
   noteAnswered(operation: Operation, ending: Ending): void {
+    this.#isFrozen ||= ending.id === undefined && 'error' in ending && operation.id !== firstTryOf(operation.id)
+    if (this.#isFrozen) return
     const call = this.calls.get(operation.id)!
     const sources = operation.type === 'join' ? this.#journal.childrenOf(operation.nursery) : [ending]
     call.answeredAt = ++this.#time
@@ -96,7 +107,8 @@ export class Trace implements Effects, Observer {
     if (operation.type === 'join') this.#blockFailure = undefined
     call.errors = sources.filter((source) => 'error' in source).map(({ error }) => error)
     this.#checkWave()
-    this.#wave = ending.group && []
+    this.#wave = []
+    this.#followsGroup = ending.group !== undefined
   }
 
   noteBlockEnded(outcome: Outcome): void {
@@ -141,11 +153,13 @@ export class Trace implements Effects, Observer {
 
   /** A branch that had thrown between two steps now calls its next one, and may take the number of another branch's. */
   #checkWave(): void {
-    const wave = this.#wave ?? []
+    const wave = this.#wave
     const stored = wave.filter(({ size }) => size !== undefined)
     if (stored.some(({ size }) => size! >= wave.length)) return
-    const names = new Set(stored.map(({ name }) => name))
-    this.shiftedStep ??= wave.find(({ name, size }) => size === undefined && names.has(name))?.name
+    // A loop that now runs its steps together keeps their numbers.
+    if (!this.#followsGroup && stored.every(({ size }) => size === 1)) return
+    const byName = Map.groupBy(wave, ({ name }) => name)
+    this.shiftedStep ??= stored.find(({ name }) => byName.get(name)!.length > 1)?.name
   }
 
   #stop(): Promise<never> {

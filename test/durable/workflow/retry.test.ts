@@ -421,3 +421,83 @@ test('a retry needs end and its own right, `from` also that to restart, and a re
   }
   expect(done).toEqual(['a', 'a'])
 })
+
+test('a step that was refunded stays failed, although another branch has failed beside the refund', async () => {
+  const { step, broken, done } = world('ship', 'c')
+  await afterFailure(
+    (flow) =>
+      Promise.all([
+        step(flow, 'ship').catch(() => flow.shield(() => step(flow, 'refund'))),
+        Array.fromAsync('abc', (name) => step(flow, name)),
+      ]),
+    async (run) => {
+      broken.clear()
+      await run.retry()
+      await until(run, 'done')
+    },
+  )
+  expect(done.toSorted()).toEqual(['a', 'b', 'c', 'refund'])
+})
+
+test("a retry finishes a branch's clean-up that has failed after the function's end", async () => {
+  const { step, broken, done } = world('check', 'refund')
+  const order = (flow: Flow) =>
+    step(flow, 'charge')
+      .then(() => step(flow, 'ship'))
+      .catch(() => flow.shield(() => step(flow, 'refund')))
+  await afterFailure(
+    (flow) => Promise.all([step(flow, 'check'), order(flow)]),
+    async (run) => {
+      broken.clear()
+      await run.retry()
+      await until(run, 'failed')
+    },
+  )
+  expect(done).toEqual(['charge', 'refund'])
+})
+
+test.each(['in turn', 'together'])(
+  'a fix that would shift the steps of one name is refused if they ran %s',
+  async (how) => {
+    const { step, bug, broken } = world('ada')
+    const bill = async (flow: Flow, name: string) => {
+      if (how === 'in turn') await step(flow, 'load')
+      bug(name)
+      return await step(flow, 'charge')
+    }
+    await afterFailure(
+      async (flow) => {
+        const each = (name: string) => bill(flow, name).catch(() => 'skipped')
+        const names = ['ada', 'bob', 'eve']
+        const results = await (how === 'in turn' ? Array.fromAsync(names, each) : Promise.all(names.map(each)))
+        if (results.includes('skipped')) throw new Error('some are unpaid')
+      },
+      async (run) => {
+        broken.clear()
+        expect(await refusalOf(run)).toMatch(/'charge'.*order/)
+      },
+    )
+  },
+)
+
+test("a clean-up's step does not stand in for a step of the same name", async () => {
+  const { step, bug, broken, done } = world('bug')
+  await afterFailure(
+    async (flow) => {
+      try {
+        bug()
+        await step(flow, 'mail', 'thanks')
+      } catch (error) {
+        await flow.shield(() => step(flow, 'mail', 'sorry'))
+        throw error
+      }
+    },
+    async (run) => {
+      broken.clear()
+      expect(await refusalOf(run)).toContain("'mail#1'")
+      await run.retry({ ignoreCleanUp: true })
+      await until(run, 'done')
+    },
+  )
+  expect(done).toEqual(['sorry', 'thanks'])
+})

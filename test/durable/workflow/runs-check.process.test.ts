@@ -60,6 +60,7 @@ test('runs check warns of a wait that is removed and added in one place, and not
     { verdict: 'fits', warnings: [{ warning: expect.stringContaining("renamed: { 'ok': 'approval' }") }] },
   ])
   expect(await rowsWith({ sleep: null }, 'sleep')).toMatchObject([{ warnings: [{}] }])
+  expect(await rowsWith({ remind: null, approval: null }, 'remind')).toMatchObject([{ warnings: [{}] }])
   expect(await rowsWith({})).toMatchObject([{ warnings: [] }])
 })
 
