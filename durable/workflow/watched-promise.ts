@@ -34,7 +34,6 @@ export interface Watched {
 }
 
 /** Returns the given object as its instance, so that a subclass adds its private fields to that. */
-// oxlint-disable-next-line typescript/no-extraneous-class
 class Identity {
   constructor(target: object) {
     return target

@@ -1,5 +1,5 @@
 // How the steps of a group settle: failures, shields, races, unawaited steps and steps of one name.
-// oxlint-disable typescript/no-misused-promises, typescript/await-thenable
+// oxlint-disable typescript/no-misused-promises, typescript/await-thenable, unicorn/no-thenable
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import type { Flow } from '../../../index.ts'
@@ -225,7 +225,6 @@ describe('a failure that nothing awaits', () => {
     ['a restart', forget, (flow) => flow.restart()],
     ['a return, without a function around the step', (step) => void step('Pay'), () => {}],
     ['a return, after Array.fromAsync', (step) => void nested(0, () => Array.fromAsync(['Pay'], step)), () => {}],
-    // oxlint-disable-next-line unicorn/no-thenable
     [
       'a return, after a thenable',
       (step) => void (async () => await step(await { then: (give: (name: string) => void) => give('Pay') }))(),
