@@ -24,10 +24,15 @@ export class HeldShields {
     this.#release(({ depth }) => depth === deepest)
   }
 
-  /** Releases those that have waited for their waves. */
   countWave(): void {
     for (const one of this.#held) one.waves -= 1
+  }
+
+  /** Releases those that have waited for their waves. Returns whether there were any. */
+  releaseDue(): boolean {
+    const { size } = this.#held
     this.#release(({ waves }) => waves === 0)
+    return this.#held.size < size
   }
 
   #release(isDue: (one: Held) => boolean): void {

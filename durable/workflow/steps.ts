@@ -220,6 +220,11 @@ export class Steps {
       await this.#answerPart(wave.filter((member) => earlier.has(member)))
       await this.#answerPart([...failures, ...wave.filter((member) => !earlier.has(member) && !hasFailed(member))])
     }
+    // A shield decides what to undo, so it comes after the answers.
+    if (this.#heldShields.releaseDue()) {
+      this.#watch.noteAnswer()
+      await afterMicrotasks()
+    }
     this.answering = undefined
   }
 

@@ -141,6 +141,15 @@ describe('a shield', () => {
     expect(ran.slice(0, 3).toSorted()).toEqual(['commit', 'poll', 'poll'])
   })
 
+  test('inside a branch sees the results of the wave that it has waited for', async () => {
+    const program: Program = async (step, flow) => {
+      const booked: string[] = []
+      const book = twoSteps(step).then((name) => booked.push(name))
+      return (await Promise.all([step('Pay').catch(() => flow.shield(() => booked.join())), book]))[0]
+    }
+    expect(await runAndReplay(witness().play(program))).toEqual(['b', 'b'])
+  })
+
   test('runs together with those that begin beside it', async () => {
     const { ran, play } = witness()
     await runAndReplay(play((step, flow) => Promise.all(['slow', 'a'].map((name) => flow.shield(() => step(name))))))
