@@ -70,7 +70,7 @@ function needsMethods(part: object): boolean {
   const members = membersOf(part)
   const names = namesOf(part)
   const hasPrivateFields = (): boolean => names.length === 0 || String(part.constructor).includes('this.#')
-  if (isRestoredList(part) || (isInstance(part) && members.size > 0 && hasPrivateFields())) return true
+  if (isInstance(part) && members.size > 0 && hasPrivateFields()) return true
   const hasMethod = (key: string): boolean => members.has(key) && typeof Reflect.get(part, key) === 'function'
   const json = hasMethod('toJSON') ? jsonOf(part) : {}
   if (!isContainer(json)) return true

@@ -69,6 +69,8 @@ test.skipIf(reason !== undefined)(
       leaks: [],
       // Parts of these clients could be data.
       unfinished: ['typeorm', 'mikro', 'aws'].map((name) => `${name}Client INVALID_ARGUMENT`),
+      // Both have an ObjectId.
+      refusedForChild: ['mongoose', 'mongooseId'],
       isStored: false,
     })
     const released = join(await releasedBuild('0.6.0'), 'index.ts')

@@ -436,7 +436,6 @@ test("a caller gets an error's response, and an error in place of each part that
   )
   const parts = [response.body, response.headers, events, answer.later, answer.next.next.next.text]
   expect([response.status, ...parts]).toEqual([200, ...parts.map(() => expect.any(InvalidArgument))])
-  expect(() => checkWhole([stored(new Response('text'))], 'it')).toThrow(InvalidArgument)
 })
 
 test('a model whose getters are too large to store still leaves as its JSON', () => {
