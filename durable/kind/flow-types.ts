@@ -131,8 +131,9 @@ export interface Flow<Signals = AnySignals> {
   /**
    * Returns a time that every replay repeats, in milliseconds since 1970: when the last operation ended, or the run began.
    *
-   * After the last operation that a retry has kept, it is the time of that retry. But if the failed step may have called an
-   * entity, the old time stays until that step has ended, so that its calls have the same arguments and commit once.
+   * After the last operation that a retry has kept, it is the time of that retry. But if the failed step may have passed the
+   * old time to an entity, that stays until the step has ended, so that the call commits once. A value that was read before a group
+   * of steps stays too, if any of those has finished. The log warns of both.
    *
    * @example
    * ```ts

@@ -9,7 +9,7 @@ export interface RunRetryOptions {
    *
    * That operation and all later ones are done again with new idempotency keys, so `once` writes again too. Only a named step
    * that had failed keeps its key. Steps that ran together with it, and the other children of its nursery, stay finished.
-   * Signals that were received since then must be sent again.
+   * Signals that were received since then must be sent again. The next step of a loop, as a refusal names it, repeats nothing.
    */
   readonly from?: string | undefined
   /**

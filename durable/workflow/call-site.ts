@@ -40,9 +40,14 @@ export function showPlace(place: string | undefined): string {
 
 /** The frame of the built-in function that has caused a call of a promise hook, if it was one. */
 export function callingBuiltIn(hook: (...args: never[]) => void): NodeJS.CallSite | undefined {
-  // Node adds a frame of its own if there are several hooks.
-  const frame = framesAbove(hook, 2).find((one) => one.getFileName()?.startsWith('node:internal/promise_') !== true)
+  const [frame] = callersOf(hook, 1)
   return frame?.getLineNumber() === null ? frame : undefined
+}
+
+/** The top frames of the code that has caused a call of a promise hook. */
+export function callersOf(hook: (...args: never[]) => void, count: number): NodeJS.CallSite[] {
+  // Node adds a frame of its own if there are several hooks.
+  return framesAbove(hook, count + 1).filter((one) => one.getFileName()?.startsWith('node:internal/promise_') !== true)
 }
 
 /** The place of the running code in each `Promise.all` and its like that is known to await it. */

@@ -8,6 +8,7 @@ import type { StepGroup } from './step-group.ts'
 export interface Observer {
   noteAsked(operation: Operation): void
   noteAnswered(operation: Operation, ending: Ending): void
+  noteTimeRead(time: number): void
   /** The block of a nursery has returned or thrown. */
   noteBlockEnded(outcome: Outcome): void
   noteEnded(outcome: Outcome): void

@@ -93,7 +93,7 @@ export class Execution {
       shield: (body: () => unknown) => this.#watch.adopt(this.#shield(body)),
       restart: (...args: unknown[]) => this.#restart(args),
       show: (value: unknown) => this.#effects.show(encodeShown(toSend(value, 'user'))),
-      now: () => this.#sequencer.time,
+      now: () => this.#sequencer.readTime(),
     }
     return flow as Flow
   }

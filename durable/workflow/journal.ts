@@ -52,8 +52,8 @@ export interface OperationEntry {
   readonly isShielded?: true
   /** For a failed step: set if the code does not get the error, but runs the step again. */
   readonly isRetried?: true
-  /** For a failed step: whether an attempt has called an entity, if that is known. */
-  readonly hasCalls?: boolean
+  /** For a failed step: whether an attempt has called an entity after a read of `flow.now()`, if that is known. */
+  readonly hasSentTime?: boolean
   /** For a receive: the signal's name, unless that is the operation's. */
   readonly signal?: string
   /** For a step: what its value or error has beside plain data. */

@@ -27,7 +27,7 @@ export function refOf(kind: Kind, key: string): RunRef {
 }
 
 /** Names a run in the log. */
-export function describeRun({ kind, key }: RunRef): string {
+export function describeRun({ kind, key }: Pick<RunRef, 'kind' | 'key'>): string {
   return `the run ${JSON.stringify(key)} of ${kind.name}`
 }
 

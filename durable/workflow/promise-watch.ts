@@ -5,7 +5,8 @@ import { promiseHooks } from 'node:v8'
 import { isError } from '../../node/errors/is-error.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
-import { callingBuiltIn } from './call-site.ts'
+import { callersOf, callingBuiltIn } from './call-site.ts'
+import { CustomRaces } from './custom-races.ts'
 import { isPending, isUnusedResult, Records, type Role, roleOf, type Watched } from './watched-promise.ts'
 
 export interface DecidedRace {
@@ -14,6 +15,9 @@ export interface DecidedRace {
   /** Whether it now has a pending loser that nothing else awaits, and that is no timer or signal. */
   readonly hasDroppedLoser: () => boolean
 }
+
+/** A library's race is at most so many frames above its calls of `then`. */
+const RACE_FRAMES = 40
 
 /** By the scope of each function whose code may be running. */
 const active = new Map<CancelScope, PromiseWatch>()
@@ -29,6 +33,9 @@ export class PromiseWatch {
   turn = 0
   /** Set if branches may be going on after a failure has ended their `Promise.all`. Their steps are then no mistake. */
   mayHaveStragglers = false
+  readonly customRaces = new CustomRaces()
+  /** The operations that the code has called since the last answer. */
+  #called: Watched[] = []
   /** The joins that have settled since the last answer. */
   #ended: Watched[] = []
   readonly #outerScope = currentScope()
@@ -56,7 +63,7 @@ export class PromiseWatch {
   }
 
   get isRacing(): boolean {
-    return this.#joins.values().some(({ role }) => role === 'race')
+    return this.customRaces.isOpen || this.#joins.values().some(({ role }) => role === 'race')
   }
 
   /** Whether a join has settled since the last answer. The running code may then be around the other branches. */
@@ -99,6 +106,7 @@ export class PromiseWatch {
   noteAnswer(): void {
     this.#catchRejections()
     this.#ended = []
+    this.#called = []
     this.isLate = false
     this.#activate()
   }
@@ -107,6 +115,7 @@ export class PromiseWatch {
   adopt<T>(promise: Promise<T>): Promise<T> {
     this.#activate()
     if (Records.of(promise) === undefined) this.#add(promise, undefined, 'operation')
+    this.#called.push(Records.of(promise)!)
     return promise
   }
 
@@ -141,10 +150,12 @@ export class PromiseWatch {
     const scope = currentScope()
       .lineage()
       .find((one) => active.has(one))
-    // The `then` of a subclass can run any code.
-    if (scope === undefined || Object.getPrototypeOf(promise) !== Promise.prototype) return
+    if (scope === undefined) return
+    const watch = active.get(scope)!
+    // The `then` of a subclass can run any code, so its promises have no records. Its race handles the steps only later.
+    if (Object.getPrototypeOf(promise) !== Promise.prototype) return watch.#findCustomRace(watch.#called.at(-1))
     const role = handled === undefined ? roleOf(callingBuiltIn(PromiseWatch.#onInit)) : 'plain'
-    active.get(scope)!.#add(promise, parent, role)
+    watch.#add(promise, parent, role)
   }
 
   static #onSettled(this: void, promise: Promise<unknown>): void {
@@ -176,10 +187,19 @@ export class PromiseWatch {
     Records.add(one)
     this.#created.push(one)
     if (inputs !== undefined || role === 'custom') this.#joins.add(one)
+    if (role === 'custom') this.customRaces.noteConstructed(one)
     // Such a join handles its inputs right after its creation.
     if (parent === undefined || parent === this.#lastJoin) this.#lastJoin = inputs && one
     else if (this.#lastJoin !== undefined) this.#addInput(this.#lastJoin, parent)
+    else this.#findCustomRace(parent)
     this.#scheduleTick()
+  }
+
+  /** It takes a stack only where several steps may be racing. */
+  #findCustomRace(handled: Watched | undefined): void {
+    if (handled === undefined || handled.origin === 'custom' || !isPending(handled)) return
+    if (this.#called.length < (this.customRaces.isConstructing ? 1 : 2)) return
+    this.customRaces.noteHandler(handled, callersOf(PromiseWatch.#onInit, RACE_FRAMES))
   }
 
   #addInput(join: Watched, input: Watched): void {
@@ -215,6 +235,7 @@ export class PromiseWatch {
       this.#hasTick = false
       this.isLate = true
       this.turn += 1
+      this.customRaces.endTurn()
       this.#catchRejections()
       if (this.#effects > 0) this.#deactivate()
     })

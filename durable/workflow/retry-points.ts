@@ -25,6 +25,12 @@ export class RetryPoints {
     return this.#points.findLast(({ entry, ahead }) => entry.setsTime === true && ahead.size === 0)?.entry.at ?? 0
   }
 
+  /** The time of the last retry, if `flow.now()` does not move there. Otherwise 0. */
+  get withheldTime(): number {
+    const last = this.#points.at(-1)?.entry
+    return last?.setsTime === false ? last.at! : 0
+  }
+
   notePassed(id: string): void {
     for (const { ahead, reached } of this.#points) if (ahead.delete(id) && ahead.size === 0) reached.resolve()
   }

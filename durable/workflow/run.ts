@@ -74,7 +74,7 @@ export interface Wait {
     readonly attempt: number
     readonly error: string
     readonly place?: string | undefined
-    readonly hasCalls?: boolean
+    readonly hasSentTime?: boolean
     readonly isUnforeseen?: boolean
     /** The encoded error, for `showError`. */
     readonly thrown?: Uint8Array | undefined

@@ -47,6 +47,8 @@ export class Sequencer {
   readonly #shieldClosed = new Condition()
   #isHalted = false
   #hasRunSteps = false
+  /** The last result of `flow.now()`. */
+  #timeRead: number | undefined
 
   constructor(run: Run, replay: Replay, effects: Effects, watch: PromiseWatch) {
     this.time = Math.max(run.round?.at ?? run.begunAt ?? 0, replay.retries.time)
@@ -66,6 +68,17 @@ export class Sequencer {
     })
   }
 
+  /** Serves `flow.now()`. */
+  readTime(): number {
+    this.#timeRead = this.time
+    this.#effects.observer?.noteTimeRead(this.time)
+    if (this.#replay.isOver && this.time < this.#replay.retries.withheldTime)
+      this.#effects.warn(
+        `gets the time from before its retry from flow.now()${showCallSite(currentSite())}, because its failed step may have passed that to an entity. Where a step needs the present, use Date.now() inside it`,
+      )
+    return this.time
+  }
+
   /** Runs a step, together with any others that are open. */
   step(operation: StepOperation, given: StepCode, around: Surroundings): Promise<Ending> {
     if (!this.#admits(operation, around)) return never()
@@ -77,9 +90,8 @@ export class Sequencer {
     // The group runs in the async context of its first step.
     return this.#watch.outside(() => {
       const context = isFirst || ending !== undefined ? undefined : new SavedContext()
-      return new Promise((answer) =>
-        this.#steps.add({ operation, code: { ...given, branch, context }, answer, ending }),
-      )
+      const code = { ...given, branch, context, hasReadTime: () => this.#timeRead === this.time }
+      return new Promise((answer) => this.#steps.add({ operation, code, answer, ending }))
     })
   }
 

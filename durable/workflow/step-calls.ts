@@ -15,6 +15,9 @@ type Step = readonly [workflow: string, key: string, runId: string, stepId: stri
 export class StepCalls implements StepRequests {
   /** The names of the records that its calls may have stored. */
   readonly records: string[] = []
+  /** Set if the arguments of a call may hold the present value of `flow.now()`. */
+  hasSentTime = false
+  readonly #hasReadTime: (() => boolean) | undefined
   readonly #step: Step
   readonly #heartbeat: Heartbeat
   readonly #warn: (text: string) => void
@@ -27,7 +30,8 @@ export class StepCalls implements StepRequests {
   #outage: 'waited' | 'thrown' | undefined
 
   /** @param warn gets the rest of a sentence that begins with the step */
-  constructor(step: Step, heartbeat: Heartbeat, warn: (text: string) => void) {
+  constructor(step: Step, heartbeat: Heartbeat, warn: (text: string) => void, hasReadTime?: () => boolean) {
+    this.#hasReadTime = hasReadTime
     this.#step = step
     this.#heartbeat = heartbeat
     this.#warn = warn
@@ -38,11 +42,8 @@ export class StepCalls implements StepRequests {
     return { workflow, key }
   }
 
-  get hasCalls(): boolean {
-    return this.#counts !== undefined
-  }
-
   noteCall(path: string, name: string, callId: string): CallingStep {
+    this.hasSentTime ||= this.#hasReadTime?.() === true
     this.#counts ??= new Map()
     const place = (this.#counts.get(`${name} ${path}`) ?? 0) + 1
     this.#counts.set(`${name} ${path}`, place)

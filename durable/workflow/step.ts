@@ -47,6 +47,8 @@ export interface StepCode extends StepRetry {
   readonly context?: SavedContext | undefined
   /** Set if its number depends on timing. */
   readonly branch?: string | undefined
+  /** Whether the code has read the present value of `flow.now()`. */
+  readonly hasReadTime?: () => boolean
 }
 
 /** What an attempt needs of its driver. */
@@ -107,7 +109,12 @@ export class StepAttempt {
     this.#since = wait?.since ?? now()
     const limits = { signals: [], timeoutMs: code.timeoutMs ?? STEP_TIMEOUT_MS }
     this.#limit = new CallScope(scope, new CancelScope(), limits, `running the step '${code.name}'`)
-    this.calls = new StepCalls([workflow, key, run.id, this.#id], heartbeat, (text) => this.#warn(text))
+    this.calls = new StepCalls(
+      [workflow, key, run.id, this.#id],
+      heartbeat,
+      (text) => this.#warn(text),
+      code.hasReadTime,
+    )
     // It holds no key, so its path is none that a call could name.
     const path = `${workflow}/\x01step`
     this.#turn = new Turn(
@@ -225,15 +232,15 @@ export class StepAttempt {
       attempt: this.#number,
       error: text,
       place,
-      hasCalls: this.#hasCalls(),
+      hasSentTime: this.#hasSentTime(),
       ...describeRetryError(this.#context.workflow, error),
     }
     return { failed, since: this.#since, delayMs, ...this.#groupField() }
   }
 
-  #hasCalls(): boolean {
+  #hasSentTime(): boolean {
     const earlier = waitsOf(this.#context.run).find(({ id }) => id === this.operation.id)
-    return this.calls.hasCalls || earlier?.failed?.hasCalls === true
+    return this.calls.hasSentTime || earlier?.failed?.hasSentTime === true
   }
 
   #delayAfter(error: unknown, failures: number): number | false {
@@ -253,7 +260,7 @@ export class StepAttempt {
       at: this.#since,
       ms: this.#context.now() - this.#since,
       ...(this.#number > 1 && { attempt: this.#number }),
-      ...(hasFailed && { place: this.#placeOf(outcome.error), hasCalls: this.#hasCalls() }),
+      ...(hasFailed && { place: this.#placeOf(outcome.error), hasSentTime: this.#hasSentTime() }),
     }
     const what = `the ${hasFailed ? 'error' : 'result'} of the step '${this.#code.name}'`
     try {

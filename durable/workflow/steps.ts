@@ -2,6 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { Cancelled } from '../../node/errors/errors.ts'
+import { numberOf } from '../kind/run-names.ts'
 import { currentBranch, showCallSite } from './call-site.ts'
 import { HeldShields } from './held-shields.ts'
 import type { Ending } from './journal.ts'
@@ -129,6 +130,7 @@ export class Steps {
     // Other branches get as far as they did while the steps ran. Changed code may ask for a new step before the stored ones.
     if (group.hasEnded ? this.#lastWave.hasBranches : this.#replay.blocksSteps) await nextTurn()
     if (!this.#replay.isGathered(group.members.length)) await this.#gather(group)
+    if (this.#gatherMs === 0) await this.#refuseSplitRace(group)
     this.#replay.closeGroup(group.members.length)
     if (this.hasFunctionThrown) this.#cancel(group)
     if (this.#replay.replacements !== undefined && !this.#replay.blocksSteps)
@@ -172,6 +174,15 @@ export class Steps {
     if (!isGathered()) this.#gatherMs = 0
   }
 
+  async #refuseSplitRace({ members }: StepGroup): Promise<void> {
+    const split = members.filter((member) => isInRace(member) && members.length < member.ending!.group![1])
+    const raced = split.find(({ operation }) => numberOf(operation.id) > 1)
+    if (raced !== undefined)
+      await this.#host.misfit(
+        `its steps '${raced.code.name}' were numbered in a race, and the code no longer calls them together, which could swap their results: keep them together until this run has ended`,
+      )
+  }
+
   /** Gives added steps their values. Other new ones must wait, because an answer may yet lead to the rest of the journal. */
   async #matchChanges({ members }: StepGroup): Promise<void> {
     for (const member of members) member.ending ??= this.#replay.added('step', member.operation.id)
@@ -213,7 +224,7 @@ export class Steps {
   async #answerInParts(wave: readonly Member[]): Promise<void> {
     for (const member of wave) this.#host.onAnswer(member)
     const byEnd = wave.toSorted((a, b) => (a.ending!.position ?? 0) - (b.ending!.position ?? 0))
-    if (wave.some(({ ending }) => ending!.group?.[3] === true)) await this.#answerRace(byEnd)
+    if (wave.some(isInRace)) await this.#answerRace(byEnd)
     else {
       const failures = byEnd.filter(hasFailed)
       const earlier = new Set(failures.length === 0 ? wave : byEnd.slice(0, byEnd.indexOf(failures[0]!)))
@@ -238,9 +249,10 @@ export class Steps {
       if (delayed !== undefined) doubtful.push(...this.#watch.decidedRaces)
     }
     const unfair = doubtful.filter(({ hasDroppedLoser }) => hasDroppedLoser())
-    if (unfair.length === 0) return
+    const mayBeUnfair = delayed !== undefined && this.#watch.customRaces.isOpen
+    if (unfair.length === 0 && !mayBeUnfair) return
     const { name, site } = delayed!.code
-    const text = `has delayed the step '${name}'${showCallSite(site)} until the end of a Promise.race or Promise.any, which its branch may have lost for that reason: ${RACE_CURE}`
+    const text = `has delayed the step '${name}'${showCallSite(site)} until the end of a race, which its branch may have lost for that reason: ${RACE_CURE}`
     // Libraries race whole functions to limit how many run. Any winner is right then.
     if (unfair.some(({ isWonByStep }) => isWonByStep)) await this.#host.misfit(`it ${text}`)
     else this.#host.warn(text)
@@ -296,6 +308,10 @@ export class Steps {
 /** Whether a step has ended after the journal's order mark. */
 function isMarked({ ending }: Member): boolean {
   return ending?.position !== undefined
+}
+
+function isInRace({ ending }: Member): boolean {
+  return ending?.group?.[3] === true
 }
 
 function isCancellable(member: Member): boolean {

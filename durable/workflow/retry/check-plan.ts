@@ -100,6 +100,23 @@ export async function checkGoesOn(row: RunView, draft: Draft, before: Trace, tra
   throw new CleanedUp(`${hasRun}, and ${stillThrows}. If that is a bug, deploy the fix first. Otherwise ${GO_BACK}`)
 }
 
+/** Checks that finished work keeps its `flow.now()`. Returns a warning if a retried step keeps its own too. @throws CleanedUp */
+export function checkTimes(draft: Draft, before: Trace, after: Trace): string | undefined {
+  const timed = draft.operations.filter(({ id }) =>
+    [before, after].every(({ calls }) => calls.get(id)?.timeRead !== undefined),
+  )
+  const changed = timed.filter(
+    ({ id, isRetried }) => isRetried !== true && before.calls.get(id)!.timeRead !== after.calls.get(id)!.timeRead,
+  )
+  if (changed.length > 0)
+    throw new CleanedUp(
+      `flow.now() would have another value before ${listOperations(changed)} than when that ran. Read the time inside the step, or ${GO_BACK}`,
+    )
+  const stale = timed.filter(({ id }) => draft.repeated.has(id))
+  if (stale.length === 0) return undefined
+  return `retries ${listOperations(stale)} with a flow.now() from before its failure, which finished steps may share. For the time of the retry, read it inside the step`
+}
+
 function describeShift(name: string): string {
   return `its steps '${name}' are told apart only by their order, which a retry would change. Give each its own name in future, and now ${GO_BACK}`
 }

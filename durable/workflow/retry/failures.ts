@@ -26,7 +26,10 @@ export async function takeBackFailures(row: RunView, draft: Draft, trace: Trace)
   const earlier = await earlierFailures(row, draft, trace, failures)
   for (const entry of earlier) draft.markRetried(entry)
   const failedAt = failures.values().reduce((first, { id }) => Math.min(first, trace.answeredAt(id)), Infinity)
-  const hasBranches = earlier.length > 0 || failures.values().some(({ group }) => group !== undefined)
+  const groups = new Set(Array.from(failures).flatMap(({ group }) => group?.[0] ?? []))
+  const isKeptBeside = (entry: OperationEntry): boolean =>
+    !failures.has(entry) && groups.has(entry.group?.[0] ?? entry.id)
+  const hasBranches = earlier.length > 0 || groups.size > 1 || draft.operations.some(isKeptBeside)
   for (const entry of draft.operations) {
     // Work that the code does not reach has been removed from it.
     const isLater = trace.calls.has(entry.id) ? trace.askedAt(entry.id) > failedAt : !isWork(entry)

@@ -1,13 +1,16 @@
 // Decides how an ended run goes on, and stores that. See "Retries" in docs/internals/workflows.md.
+import { areaLog } from '../../../node/actor/log.ts'
 import { describeError } from '../../../node/errors/errors.ts'
 import type { RunRetryOptions } from '../../kind/retry-options.ts'
-import { baseNameOf, nurseryIdOf } from '../../kind/run-names.ts'
+import { baseNameOf, nurseryIdOf, showId } from '../../kind/run-names.ts'
 import { checkStart } from '../check-start.ts'
 import type { OperationEntry, RetryEntry } from '../journal.ts'
+import { describeRun } from '../local-calls.ts'
 import type { StartOperation } from '../operation-types.ts'
 import type { RunRow } from '../run-row.ts'
 import { type OpenNursery, RUN_SCOPE } from '../run.ts'
-import { checkCancels, checkGoesOn, checkKillIsOver, checkNumbers, checkReached } from './check-plan.ts'
+import { checkLoop, findLongerLoop } from './check-loop.ts'
+import { checkCancels, checkGoesOn, checkKillIsOver, checkNumbers, checkReached, checkTimes } from './check-plan.ts'
 import { Draft, type RunView } from './draft.ts'
 import { failuresOf, takeBackFailures } from './failures.ts'
 import { findTarget, goBack, type Target } from './go-back.ts'
@@ -23,6 +26,8 @@ export interface Plan {
   readonly starts: readonly StartOperation[]
   /** Set if it is a clean-up that has failed. The run then stays cancelled, if it was. */
   readonly finishesCleanUp: boolean
+  /** What the plan must assume. Each is the rest of a sentence that begins with the run. */
+  readonly warnings?: readonly string[]
 }
 
 interface Wishes extends RunRetryOptions {
@@ -61,7 +66,7 @@ export function recordRetry(row: RunRow, request: Partial<RetryRequest>, more?: 
 /** Stores the draft, and wakes the run. */
 export async function applyPlan(
   row: RunRow,
-  { draft, nurseries, starts, finishesCleanUp }: Plan,
+  { draft, nurseries, starts, finishesCleanUp, warnings = [] }: Plan,
   options: RunRetryOptions,
 ): Promise<void> {
   const { run } = row
@@ -82,6 +87,7 @@ export async function applyPlan(
   delete run.shown
   if (!finishesCleanUp) takeBackCancel(row)
   row.wake()
+  for (const text of warnings) areaLog('store').warn(`${describeRun({ kind: row.kind, key: row.self.key })} ${text}`)
 }
 
 async function planWithout(row: RunView, wishes: Wishes, ignored: readonly OperationEntry[]): Promise<Plan> {
@@ -89,8 +95,10 @@ async function planWithout(row: RunView, wishes: Wishes, ignored: readonly Opera
   const { from, ignoreCleanUp, args } = wishes
   const draft = await Draft.load(row, args)
   await checkKillIsOver(row, draft)
-  const target = from === undefined ? undefined : findTarget(draft, from, definition)
   const before = await Trace.of(row, await draft.read(), [])
+  const loop = findLongerLoop(row, draft, before)
+  const isLoopConfirmed = loop !== undefined && from === showId(loop.next)
+  const target = from === undefined || isLoopConfirmed ? undefined : findTarget(draft, from, definition)
   const unreached = target === undefined && run.cancel === undefined ? findUnreachedFailure(draft, before) : undefined
   if (unreached !== undefined) {
     // Another replica's code may fit. Otherwise the run becomes stuck, and says what to declare.
@@ -103,6 +111,7 @@ async function planWithout(row: RunView, wishes: Wishes, ignored: readonly Opera
   for (const entry of ignored) draft.undo(entry)
   checkReached(draft, before, definition)
   if (target === undefined) checkNumbers(draft, before)
+  const loopWarning = loop !== undefined && from === undefined ? await checkLoop(row, draft, loop) : undefined
 
   const failures = await takeBackFailures(row, draft, before)
   const finishesCleanUp =
@@ -118,13 +127,16 @@ async function planWithout(row: RunView, wishes: Wishes, ignored: readonly Opera
   // A branch can clean up after the function has thrown.
   if (finishesCleanUp && failures.every(({ id }) => after.calls.has(id))) after.failure = undefined
   await checkGoesOn(row, draft, before, after)
-  return { draft, nurseries, starts, finishesCleanUp }
+  const warnings = [loopWarning, checkTimes(draft, before, after)].filter((text) => text !== undefined)
+  return { draft, nurseries, starts, finishesCleanUp, warnings }
 }
 
 /** A step may have passed `flow.now()` to an entity. With another time, that call would commit again. */
 function clockAfter({ now }: RunView, draft: Draft, starts: Plan['starts']): Partial<RetryEntry> {
-  const hasNoCalls = draft.repeated.values().every(({ type, hasCalls }) => type !== 'step' || hasCalls === false)
-  return { at: now, setsTime: hasNoCalls && !draft.hasInterruptedStep, lastStart: starts.at(-1)?.id }
+  const hasSentNoTime = draft.repeated
+    .values()
+    .every(({ type, hasSentTime }) => type !== 'step' || hasSentTime === false)
+  return { at: now, setsTime: hasSentNoTime && !draft.hasInterruptedStep, lastStart: starts.at(-1)?.id }
 }
 
 function checkedArguments({ kind }: RunView, args: readonly unknown[]): readonly unknown[] {

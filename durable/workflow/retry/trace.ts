@@ -23,6 +23,8 @@ interface Call {
   readonly askedAt: number
   /** The id of the operation or group that was last answered by then. */
   readonly follows: string
+  /** What `flow.now()` has returned since that answer, if the code has read it. */
+  readonly timeRead: number | undefined
   answeredAt: number
   /** The very errors that the code has got from it. */
   errors: unknown[]
@@ -42,6 +44,7 @@ export class Trace implements Effects, Observer {
   readonly #stopped = Promise.withResolvers<true>()
   #time = 0
   #lastAnswered = ''
+  #timeRead: number | undefined
   #blockFailure: Trace['failure']
   /** The steps since the last answer, with the sizes of their stored groups. */
   #wave: { readonly name: string; readonly size: number | undefined }[] = []
@@ -85,6 +88,7 @@ export class Trace implements Effects, Observer {
       operation,
       askedAt: ++this.#time,
       follows: this.#lastAnswered,
+      timeRead: this.#timeRead,
       answeredAt: Infinity,
       errors: [],
     })
@@ -103,12 +107,17 @@ export class Trace implements Effects, Observer {
     const call = this.calls.get(operation.id)!
     const sources = operation.type === 'join' ? this.#journal.childrenOf(operation.nursery) : [ending]
     call.answeredAt = ++this.#time
+    this.#timeRead = undefined
     this.#lastAnswered = ending.group?.[0] ?? operation.id
     if (operation.type === 'join') this.#blockFailure = undefined
     call.errors = sources.filter((source) => 'error' in source).map(({ error }) => error)
     this.#checkWave()
     this.#wave = []
     this.#followsGroup = ending.group !== undefined
+  }
+
+  noteTimeRead(time: number): void {
+    this.#timeRead = time
   }
 
   noteBlockEnded(outcome: Outcome): void {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { entity, type Self, type WorkflowRun, waitForActor } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
-import { startAndFail, world } from './retry-support.ts'
+import { refusalOf, startAndFail, world } from './retry-support.ts'
 import { declare, gate, serve, until } from './support.ts'
 
 const add = (self: Self<number[]>, at: number) => self.state.push(at)
@@ -75,12 +75,76 @@ test('a call to an entity with flow.now() commits once through a retry', async (
   const job = declare('job', (flow) =>
     flow.step('stamp', () => stamps.get('1').run(add, flow.now()).finally(bug), { attempts: 1 }),
   )
-  const { act } = await serve([job, stamps])
+  const { act, log } = await serve([job, stamps])
   await act(async () => {
     await startAndFail(job.get('1'))
     broken.clear()
     await retryLater(job.get('1'))
     expect(await job.get('1').result()).toBe(1)
+  })
+  expect(log.join()).toMatch(/the time from before its retry from flow\.now\(\) \(retry-time/)
+})
+
+test('a step that has called an entity without the time gets the new time', async () => {
+  const { bug, broken } = world('bug')
+  const offer = async (now: () => number) => [await stamps.get('1').run(add, 0), now(), bug()] as const
+  const job = declare('job', (flow) => flow.step('offer', () => offer(() => flow.now()), { attempts: 1 }))
+  const { act } = await serve([job, stamps])
+  await act(async () => {
+    await startAndFail(job.get('1'))
+    broken.clear()
+    const failedAt = await retryLater(job.get('1'))
+    const [count, now] = await job.get('1').result()
+    expect([count, now > failedAt]).toEqual([1, true])
+  })
+})
+
+test.each([
+  ['moves if all its steps have failed', ['a', 'b'], true],
+  ['stays, with a warning, if a step has finished', ['a'], false],
+])('a time that was read before a group %s', async (_, faults, isNew) => {
+  const { bug, broken } = world(...faults)
+  const job = declare('job', async (flow) => {
+    const now = flow.now()
+    const stored = await Promise.all(
+      ['a', 'b'].map((name) => flow.step('offer', () => bug(name) ?? now, { attempts: 1 })),
+    )
+    await flow.sleep('replay', 1)
+    return { now, stored }
+  })
+  const { act, log } = await serve([job], { replay: true })
+  await act(async () => {
+    await startAndFail(job.get('1'))
+    broken.clear()
+    const failedAt = await retryLater(job.get('1'))
+    const { now, stored } = await job.get('1').result()
+    expect([stored, now > failedAt]).toEqual([[now, now], isNew])
+  })
+  expect(log.join().includes("retries 'offer#1' with a flow.now() from before")).toBe(!isNew)
+})
+
+test('a retry is refused if a finished step of a pool would get another time', async () => {
+  const { bug, broken } = world('a')
+  const job = declare('job', async (flow) => {
+    const [names, errors] = [['a', 'b', 'c', 'd'].values(), [] as unknown[]]
+    const work = async (name: string, now: number) => {
+      await eventually('the clock has moved', () => Date.now() > now + 20)
+      bug(name)
+    }
+    const worker = async () => {
+      for (const name of names) {
+        const now = flow.now()
+        await flow.step(name, () => work(name, now), { attempts: 1 }).catch((error: unknown) => errors.push(error))
+      }
+    }
+    await Promise.all([worker(), worker()])
+    if (errors.length > 0) throw new AggregateError(errors)
+  })
+  const { act } = await serve([job])
+  await act(async () => {
+    await startAndFail(job.get('1'))
+    broken.clear()
+    expect(await refusalOf(job.get('1'))).toMatch(/flow\.now\(\) would have another value/)
   })
 })
 

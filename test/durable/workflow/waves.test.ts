@@ -39,6 +39,20 @@ async function nested<T>(depth: number, call: () => Promise<T>): Promise<T> {
   return await (depth === 0 ? call() : nested(depth - 1, call))
 }
 
+/** A race as a program writes it by hand, and one with promises of its own. */
+const firstOf = (calls: (() => Promise<string>)[]) =>
+  new Promise((resolve, reject) => {
+    for (const call of calls) call().then((value) => resolve(value), reject)
+  })
+const library = {
+  any: (promises: Promise<string>[]) =>
+    Promise.resolve({
+      then: function any(resolve: (value: string) => void) {
+        promises.forEach(async (promise) => resolve(await promise))
+      },
+    }),
+}
+
 describe('a failure', () => {
   test("reaches the code before its wave's later successes, and before any further step", async () => {
     const { ran, play } = witness()
@@ -172,6 +186,14 @@ describe('a race', () => {
       'slow',
     ],
     ['an iterator', (step) => Promise.race(['slow', 'quick'].values().map(step)), 'quick'],
+    [
+      'awaits in an executor',
+      (step) => new Promise((resolve) => ['slow', 'quick'].forEach(async (name) => resolve(await step(name)))),
+      'quick',
+    ],
+    ['a subclass', (step) => class extends Promise<string> {}.race([step('slow'), step('quick')]), 'quick'],
+    ["a library's function", (step) => library.any([step('slow'), nested(0, () => step('quick'))]), 'quick'],
+    ['a constructed promise', (step) => firstOf(['slow', 'quick'].map((name) => () => step(name))), 'quick'],
   ])('with %s gives the step that ended first, also in a replay', async (_, program, winner) => {
     expect(await runAndReplay(witness().play(program))).toEqual([winner, winner])
   })
@@ -194,6 +216,24 @@ describe('a race', () => {
     }
     expect((await endOf(play(program), 'stuck')).problem).toMatch(/'pay'.*first: true/)
     expect(ran).toEqual(['reserve', 'slow'])
+  })
+
+  test('is stuck if a change takes its steps of one name apart', async () => {
+    let isLoop = false
+    const job = declare(
+      'job',
+      witness().play(async (step, flow) => {
+        const branches = ['slow', 'quick'].map((name) => () => step(name).then(() => flow.step('pay', () => name)))
+        if (isLoop) for (const branch of branches) await branch()
+        else await firstOf(branches)
+        isLoop = true
+        await flow.sleep('replay', 1)
+      }),
+    )
+    const { act, log } = await serve([job], { replay: true })
+    await act(() => job.get('1').start())
+    expect((await act(() => until(job.get('1'), 'stuck'))).problem).toMatch(/'pay' were numbered in a race/)
+    expect(log.join()).toMatch(/has delayed the step 'pay'/)
   })
 
   test('is stuck if it begins after the wave of its steps', async () => {
