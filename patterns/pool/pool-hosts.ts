@@ -26,7 +26,7 @@ const POOL_LAST_WORKER_BACKOFF_MS = 4_000
 export class PoolHost {
   /** `undefined` for this actor's machine. */
   readonly id: string | undefined
-  /** Those that are starting or ready. */
+  /** Those that are starting or ready, and spent ones whose replacements wait for their exit. */
   readonly workers = new Set<Worker>()
   /** Its share of the workers: its cores if they set the pool's size, otherwise 1. */
   weight = 1
@@ -51,6 +51,11 @@ export class PoolHost {
 
   get isStarting(): boolean {
     return this.workers.values().some(({ state }) => state === 'starting')
+  }
+
+  /** Whether a spent worker is exiting. Its replacement starts afterwards. */
+  get isRecycling(): boolean {
+    return this.workers.values().some(({ state }) => state === 'stopped')
   }
 
   /** After a failure, a hosting root starts one worker at a time until one succeeds. */

@@ -3,10 +3,11 @@ import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
-import { CALL_OPTIONS, type Layered, layerOptions } from '../../rpc/caller/call-options.ts'
+import { type Layered, layerOptions } from '../../rpc/caller/call-options.ts'
 import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
 import { ConcurrentMap } from '../operators/map-concurrent.ts'
 import { checkSource, type Source } from '../operators/open-source.ts'
+import { TASK_OPTIONS } from './pool-settings.ts'
 import { PoolTask } from './pool-task.ts'
 import type { PoolMapOptions, PoolStream, PoolTaskOptions } from './pool-types.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -18,7 +19,7 @@ const MAP_OPTIONS: OptionTypes<PoolMapOptions> = {
   ordered: option.boolean,
   readAhead: option.integer(1, 1_000_000),
   onProgress: option.callback,
-  ...CALL_OPTIONS,
+  ...TASK_OPTIONS,
 }
 
 /** Implements `pool.map` and `pool.mapSettled`. @param defaults the options of `pool.with` */
@@ -49,14 +50,14 @@ export function poolMap<Item>(
   let failed = 0
 
   const apply = (input: unknown, index: number): Promise<unknown> =>
-    scheduler.submit(new PoolTask(id, [input], options)).then(
+    scheduler.submit(new PoolTask(id, [input], options), index > 0).then(
       (value) => {
         onProgress?.({ done: ++done, failed, total })
         return isSettled ? { status: 'fulfilled', value, index, input } : value
       },
       (reason: unknown) => {
         // Neither of these is the input's fault.
-        if (currentScope().cancelled || (reason instanceof GreenroomError && reason.code === 'NO_WORKER')) throw reason
+        if (currentScope().cancelled || isPoolUnavailable(reason)) throw reason
         onProgress?.({ done: ++done, failed: ++failed, total })
         if (!isSettled) throw new TaskFailed(id, index, reason)
         return { status: 'rejected', reason, index, input }
@@ -76,11 +77,15 @@ export function poolMap<Item>(
 
   const ahead = (): number => (options.retry === undefined ? 0 : scheduler.workers.aheadFor(id))
   return new ConcurrentMap(`${verb} with ${id}`, inputs, apply as (input: unknown, index: number) => Promise<Item>, {
-    concurrency: () => scheduler.capacityFor(id) + ahead(),
+    concurrency: () => (scheduler.hasRoomForMaps ? scheduler.capacityFor(id) + ahead() : 1),
     readAhead: () => readAhead ?? Math.max(POOL_READ_AHEAD, 4 * scheduler.workers.slots) + ahead(),
     ordered,
     onStart,
   })
+}
+
+function isPoolUnavailable(error: unknown): boolean {
+  return error instanceof GreenroomError && (error.code === 'NO_WORKER' || error.code === 'POOL_FULL')
 }
 
 function countOf(inputs: Source<unknown>): number | undefined {

@@ -1,13 +1,14 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
+import { type OptionType, type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import { childSettings } from '../../nursery/runtime/feature.ts'
 import { ACTOR_OPTIONS, type ActorOptions, actorSpec, nurserySettings } from '../../nursery/nursery-options.ts'
 import { hostsFor } from '../../nursery/placement/host-choice.ts'
 import type { HostSelection } from '../../nursery/process/actor-spec.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { PoolOptions, PoolSize } from './pool-types.ts'
+import { CALL_OPTIONS } from '../../rpc/caller/call-options.ts'
+import type { PoolOptions, PoolSize, PoolTaskOptions } from './pool-types.ts'
 
 /** Highest `size` and `concurrency`. @limit Option */
 export const MAX_POOL_SIZE = 1_024
@@ -25,6 +26,9 @@ export interface PoolSettings {
   readonly max: number | undefined
   readonly idleMs: number
   readonly concurrency: number
+  /** Each is `Infinity` if it was not given. */
+  readonly maxTasks: number
+  readonly maxQueue: number
   readonly waitMs: number
   /** Milliseconds that a cancelled task has to end before its worker is killed. */
   readonly graceMs: number
@@ -43,8 +47,22 @@ const POOL_OPTIONS: OptionTypes<Partial<PoolOptions>> = {
   name: option.checkedBy(checkActorName),
   size: (value, path) => (typeof value === 'object' ? bounds(value, path) : count(value, path)),
   concurrency: count,
+  maxTasks: limitFrom(1),
+  maxQueue: limitFrom(0),
   waitMs: option.milliseconds(0),
   ...WORKER_OPTIONS,
+}
+
+export const TASK_OPTIONS: OptionTypes<PoolTaskOptions> = {
+  ...CALL_OPTIONS,
+  priority: option.number('a finite number', Number.isFinite),
+}
+
+function limitFrom(min: number): OptionType<number> {
+  return option.number(
+    `a whole number from ${min}, or Infinity for no limit`,
+    (value) => value === Infinity || (Number.isInteger(value) && value >= min),
+  )
 }
 
 /** The public function that makes a pool. Its errors name it. */
@@ -57,6 +75,8 @@ export function poolSettings(opener: PoolOpener, given: Partial<PoolOptions>, ru
     name = 'pool',
     size,
     concurrency = 1,
+    maxTasks = Infinity,
+    maxQueue = Infinity,
     waitMs = POOL_WAIT_MS,
     ...actor
   } = readOptions(opener, given, POOL_OPTIONS)
@@ -73,5 +93,5 @@ export function poolSettings(opener: PoolOpener, given: Partial<PoolOptions>, ru
   // Throws now, and not when the first worker starts.
   childSettings(runtime, actor)
   const on = spec.on && hostsFor(runtime, spec.on, spec.modules)
-  return { opener, name, min, max, idleMs, concurrency, waitMs, graceMs: spec.graceMs, on, actor }
+  return { opener, name, min, max, idleMs, concurrency, maxTasks, maxQueue, waitMs, graceMs: spec.graceMs, on, actor }
 }

@@ -10,6 +10,7 @@ import type { Layered } from '../../rpc/caller/call-options.ts'
 import type { StreamAttempt } from '../../rpc/caller/deferred-stream.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import type { PoolTaskOptions } from './pool-types.ts'
+import type { TaskQueue } from './task-queue.ts'
 
 /** The queue or the call that has a task now. */
 export interface TaskHolder {
@@ -26,8 +27,8 @@ export class PoolTask extends CancelListener {
   /** A task with a streaming result or argument cannot be batched or run again. */
   readonly hasStreams: boolean
   readonly isTraced = currentTracing() !== undefined
-  /** The submitter's context, if a trace or a stream needs it. The task is sent later from other code. */
-  readonly context: SavedContext | undefined
+  /** The submitter's context, for interceptors, traces and streams. The task is sent later from other code. */
+  readonly context = new SavedContext()
   readonly scope = currentScope()
   readonly outcome = Promise.withResolvers<unknown>()
   holder: TaskHolder | undefined
@@ -39,7 +40,7 @@ export class PoolTask extends CancelListener {
   /** The workers that have refused this one task, such as for the size of its arguments. */
   refusedBy: Set<object> | undefined
   /** Its queue, and its neighbours there. */
-  queue: TaskQueue | undefined
+  queue: TaskQueue<PoolTask> | undefined
   previous: PoolTask | undefined
   next: PoolTask | undefined
   #unsubscribe: (() => void) | undefined
@@ -57,7 +58,6 @@ export class PoolTask extends CancelListener {
     this.options = options
     this.onStream = onStream
     this.hasStreams = onStream !== undefined || args.some(isStream)
-    this.context = this.isTraced || this.hasStreams ? new SavedContext() : undefined
   }
 
   /**
@@ -66,6 +66,10 @@ export class PoolTask extends CancelListener {
    */
   get canQueueInWorker(): boolean {
     return this.options.retry === 'idempotent' && this.lostRuns === 0 && !this.isTraced
+  }
+
+  get priority(): number {
+    return this.options.priority ?? 0
   }
 
   get doing(): string {
@@ -103,41 +107,5 @@ export class PoolTask extends CancelListener {
 
   protected override onCancelled(reason: Cancelled): void {
     this.cancel(reason)
-  }
-}
-
-/** A linked list of tasks, which can add at both ends and remove anywhere in constant time. */
-export class TaskQueue {
-  size = 0
-  first: PoolTask | undefined
-  #last: PoolTask | undefined
-
-  push(task: PoolTask): void {
-    this.#join(this.#last, task)
-    this.#join(task, undefined)
-    task.queue = this
-    this.size++
-  }
-
-  unshift(task: PoolTask): void {
-    this.#join(task, this.first)
-    this.#join(undefined, task)
-    task.queue = this
-    this.size++
-  }
-
-  remove(task: PoolTask): void {
-    this.#join(task.previous, task.next)
-    task.queue = undefined
-    task.previous = undefined
-    task.next = undefined
-    this.size--
-  }
-
-  #join(left: PoolTask | undefined, right: PoolTask | undefined): void {
-    if (left === undefined) this.first = right
-    else left.next = right
-    if (right === undefined) this.#last = left
-    else right.previous = left
   }
 }

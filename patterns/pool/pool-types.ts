@@ -33,9 +33,26 @@ export interface PoolOptions<Args extends unknown[] = AnyArguments> extends Omit
    */
   readonly concurrency?: number
   /**
-   * Milliseconds to wait for a hosting root while the pool has no worker. Default 30,000.
+   * Tasks after which a worker is replaced, 1 or more. Default: no limit. Use it for tasks that leak memory. A stream
+   * counts as one task, and so does a task that fails.
    *
-   * A pool without `on` gives up sooner: as soon as it has no worker and a new one has failed to start.
+   * The worker finishes its tasks and exits, and then a new one starts. With a `concurrency` above 1, the new one may
+   * start while the old one finishes, so up to twice `size` workers exist.
+   */
+  readonly maxTasks?: number
+  /**
+   * Tasks that may wait, 0 or more, beyond the `size` times `concurrency` that can run. A further task fails at once
+   * with `POOL_FULL`, whatever its priority. Default: none, so up to 2,000,000 wait. An elastic pool counts with its
+   * `size.max`.
+   *
+   * A retry is never refused. A map is refused only at its first input. After that it may always have one task, and
+   * reads further ahead while the queue is less than half full.
+   */
+  readonly maxQueue?: number
+  /**
+   * Milliseconds to wait for a hosting root or a successful start while the pool has no worker. Default 30,000.
+   *
+   * A pool without `on` or `maxTasks` gives up sooner: as soon as it has no worker and a new one has failed to start.
    */
   readonly waitMs?: number
 }
@@ -65,6 +82,11 @@ export interface PoolTaskOptions {
    * allowed for streams or streaming arguments. Default: none.
    */
   readonly retry?: 'idempotent'
+  /**
+   * Waiting tasks with a higher priority start first, and equal ones in the order of their submission. Any finite
+   * number. Default 0. No running task is interrupted, and a task waits for as long as higher ones keep coming.
+   */
+  readonly priority?: number
 }
 
 /** How far a `pool.map` has come. */
@@ -127,7 +149,7 @@ export interface Pool {
    *
    * @throws RemoteActorError if the function threw; `cause` is its error, or `NotExposed` if no worker serves it
    * @throws ActorDied if the worker died during the task
-   * @throws GreenroomError `NO_WORKER` if no worker can be started
+   * @throws GreenroomError `NO_WORKER` if no worker can be started, or `POOL_FULL` if `maxQueue` tasks are waiting
    * @throws LimitExceeded if 2,000,000 tasks are waiting already
    */
   run<F extends AnyFunction>(fn: F, ...args: Parameters<F>): PoolResult<F>
@@ -135,6 +157,7 @@ export interface Pool {
    * Runs `fn(input)` for each input and yields the results. It starts at the first read and reads the inputs lazily.
    *
    * @throws TaskFailed at the first failure, after cancelling the other tasks; it has the input's `index` and a `cause`
+   * @throws GreenroomError `POOL_FULL` if `maxQueue` tasks are waiting when the map starts
    * @example
    * ```ts
    * for await (const thumb of pool.map(resize, files, { retry: 'idempotent' })) save(thumb)
@@ -152,11 +175,12 @@ export interface Pool {
     options?: PoolMapOptions,
   ): PoolStream<PoolOutcome<Input, Awaited<Result>>>
   /**
-   * Returns a view of this pool that applies a signal, timeout or retry policy to each task.
+   * Returns a view of this pool that applies a signal, timeout, retry policy or priority to each task.
    *
    * @example
    * ```ts
    * await pool.with({ timeoutMs: 5_000 }).run(resize, file)
+   * await pool.with({ priority: 1 }).run(resize, avatar)
    * ```
    */
   with(options: PoolTaskOptions): Pool

@@ -5,12 +5,12 @@ import { dependOn } from '../../node/scopes/open-work.ts'
 import { markAsPool, openNursery } from '../../nursery/nursery.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { loadPlacement } from '../../nursery/spawn/spawn.ts'
-import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { DeferredStream } from '../../rpc/caller/deferred-stream.ts'
 import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import { poolMap } from './pool-map.ts'
-import { type PoolOpener, poolSettings } from './pool-settings.ts'
+import { type PoolOpener, poolSettings, TASK_OPTIONS } from './pool-settings.ts'
 import { PoolTask } from './pool-task.ts'
 import type { Pool, PoolOptions, PoolResult, PoolTaskOptions } from './pool-types.ts'
 import { Scheduler } from './scheduler.ts'
@@ -83,7 +83,7 @@ function poolView(scheduler: Scheduler, options: Layered<PoolTaskOptions>): Pool
     },
     map: (fn, inputs, given) => poolMap('pool.map', scheduler, options, fn, inputs, given),
     mapSettled: (fn, inputs, given) => poolMap('pool.mapSettled', scheduler, options, fn, inputs, given),
-    with: (more) => poolView(scheduler, layerOptions(options, readOptions('pool.with', more, CALL_OPTIONS))),
+    with: (more) => poolView(scheduler, layerOptions(options, readOptions('pool.with', more, TASK_OPTIONS))),
   }
 }
 

@@ -1,5 +1,5 @@
 import { pollUntil } from '../../node/async/poll-until.ts'
-import { ActorDied, type ActorRef, DeadlineExceeded, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
+import { ActorDied, type ActorRef, DeadlineExceeded, GreenroomError, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
@@ -14,8 +14,9 @@ import { isStream } from '../../rpc/streams/stream-sources.ts'
 import type { PoolStats } from '../../telemetry/pattern-stats.ts'
 import { Batcher } from './batcher.ts'
 import type { PoolSettings } from './pool-settings.ts'
-import { type PoolTask, type TaskHolder, TaskQueue } from './pool-task.ts'
+import type { PoolTask, TaskHolder } from './pool-task.ts'
 import { QueuedCall } from './queued-call.ts'
+import { TaskQueue } from './task-queue.ts'
 import { type TaskSink, WorkerCall } from './worker-call.ts'
 import { type Demand, WorkerSet } from './worker-set.ts'
 import type { Worker } from './worker.ts'
@@ -33,12 +34,12 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   unfinished = 0
   readonly #settings: PoolSettings
   readonly #scope: CancelScope
-  /** Tasks are encoded, and workers started, in the context of the pool's opener and not of the latest submitter. */
+  /** Batches are sent, and workers started, in the context of the pool's opener and not of the latest submitter. */
   readonly #context = new SavedContext()
   readonly #actorDrain: Drain
-  readonly #queue = new TaskQueue()
+  readonly #queue = new TaskQueue<PoolTask>()
   /** By function, the tasks that the free workers have refused or would refuse. Here they hold up no other function. */
-  readonly #parked = new Map<string, TaskQueue>()
+  readonly #parked = new Map<string, TaskQueue<PoolTask>>()
   readonly #batcher = new Batcher()
   readonly #calls = new Set<WorkerCall>()
   /** The calls whose tasks an idle worker may take over, oldest first. */
@@ -46,6 +47,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   readonly #counts = { succeeded: 0, failed: 0, retried: 0 }
   #isWaking = false
   #isHeld = false
+  #usesPriorities = false
   #drained: PromiseWithResolvers<void> | undefined
 
   /** @param scope its cancel ends all tasks and workers */
@@ -81,6 +83,11 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     return 2 * this.workers.slots * this.#batcher.sizeFor(functionId)
   }
 
+  /** Maps read ahead into only half of `maxQueue`, so that they do not get other tasks refused. */
+  get hasRoomForMaps(): boolean {
+    return this.#backlog < Math.floor(this.#settings.maxQueue / 2)
+  }
+
   /** @throws InvalidArgument after the pool's block has ended */
   assertOpen(): void {
     if (this.#drained === undefined) return
@@ -89,16 +96,22 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     throw new InvalidArgument(`pool '${name}' has ended: use it ${cure}`)
   }
 
-  /** Queues a task in the current scope, and returns its outcome. */
-  submit(task: PoolTask): Promise<unknown> {
+  /**
+   * Queues a task in the current scope, and returns its outcome.
+   *
+   * @param continuesMap `maxQueue` refuses only the first task of a map
+   */
+  submit(task: PoolTask, continuesMap = false): Promise<unknown> {
     const scope = this.#scope.cancelled && this.#drained === undefined ? this.#scope : currentScope()
     if (scope.cancelled) return scope.checkpoint()
     try {
       this.#admit(task)
+      if (!continuesMap) this.#assertRoom()
     } catch (error) {
       return Promise.reject(error)
     }
     this.unfinished++
+    if (task.priority !== 0) this.#usesPriorities = true
     task.holder = this
     this.#queue.push(task)
     task.listen()
@@ -179,7 +192,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     this.fail(task, task.lostRuns === 0 ? cause : new ActorDied(actor, 'an earlier attempt may have run', { cause }))
   }
 
-  get #queues(): TaskQueue[] {
+  get #queues(): TaskQueue<PoolTask>[] {
     return [...this.#parked.values(), this.#queue]
   }
 
@@ -187,6 +200,23 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     let size = this.#queue.size
     for (const queue of this.#parked.values()) size += queue.size
     return size
+  }
+
+  /**
+   * The tasks beyond those that the pool runs at once at its full size. The queue's length would not do: it includes
+   * tasks that a free worker is about to get, and lacks those that wait in a batch or in a worker.
+   */
+  get #backlog(): number {
+    return this.unfinished - this.workers.slots
+  }
+
+  #assertRoom(): void {
+    const { name, maxQueue } = this.#settings
+    if (this.#backlog < maxQueue) return
+    throw new GreenroomError(
+      'POOL_FULL',
+      `pool '${name}' has no free worker, and its queue is full (maxQueue ${maxQueue}): try later, or raise size or maxQueue`,
+    )
   }
 
   #admit({ hasStreams, options }: PoolTask): void {
@@ -204,7 +234,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     task.queue!.remove(task)
     if (task.hasStreams)
       currentScope()
-        .runIn(task.context!, () => leaveArguments(task.args))
+        .runIn(task.context, () => leaveArguments(task.args))
         .catch(() => {})
     this.fail(task, error)
   }
@@ -229,20 +259,22 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
 
   #dispatch(): void {
     if (this.#actorDrain.holdsTasks) return this.#hold()
-    for (const [functionId, queue] of this.#parked) {
-      while (queue.first !== undefined && this.#sendFirst(queue));
-      if (queue.size === 0) this.#parked.delete(functionId)
-    }
     while (this.#queue.first !== undefined) {
+      if (this.#sendParked(this.#queue.first.priority)) continue
       if (this.#sendFirst(this.#queue)) continue
       if (this.workers.free() === undefined) {
         this.workers.grow()
+        this.#recallOutranked()
         while (this.#sendAhead());
         return
       }
       this.#park(this.#queue.first)
     }
-    if (this.#parked.size > 0) this.workers.grow()
+    while (this.#sendParked(-Infinity));
+    if (this.#parked.size > 0) {
+      this.workers.grow()
+      this.#recallOutranked()
+    }
     // Any task may turn out to be long, so an idle worker takes over those that wait behind one.
     for (const call of this.#recallable) {
       if (this.#queue.size > 0 || this.workers.free() === undefined) return
@@ -253,8 +285,27 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     }
   }
 
+  /** Takes back the tasks that wait in a batch or in a worker, if a task with a higher priority waits here. */
+  #recallOutranked(): void {
+    if (!this.#usesPriorities) return
+    const highest = Math.max(...this.#queues.map(({ first }) => first?.priority ?? -Infinity))
+    for (const call of this.#recallable) {
+      if ((call.lastTask?.priority ?? Infinity) >= highest) continue
+      this.#recallable.delete(call)
+      call.recall()
+    }
+  }
+
+  /** Sends the parked task with the highest priority that a free worker takes. Returns false if there is none. */
+  #sendParked(minPriority: number): boolean {
+    if (this.#parked.size === 0) return false
+    for (const [functionId, queue] of this.#parked) if (queue.size === 0) this.#parked.delete(functionId)
+    const queues = [...this.#parked.values()].sort((a, b) => b.first!.priority - a.first!.priority)
+    return queues.some((queue) => queue.first!.priority >= minPriority && this.#sendFirst(queue))
+  }
+
   /** Returns false if the first task has to wait. */
-  #sendFirst(queue: TaskQueue): boolean {
+  #sendFirst(queue: TaskQueue<PoolTask>): boolean {
     const accepts = takerOf(queue.first!)
     let worker = this.workers.free(accepts)
     if (worker === undefined) {
@@ -281,7 +332,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   }
 
   #park(task: PoolTask): void {
-    const queue = this.#parked.get(task.functionId) ?? new TaskQueue()
+    const queue = this.#parked.get(task.functionId) ?? new TaskQueue<PoolTask>()
     this.#parked.set(task.functionId, queue)
     this.#queue.remove(task)
     queue.push(task)
@@ -297,8 +348,8 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     )
   }
 
-  #call(worker: Worker, queue: TaskQueue): void {
-    const share = Math.ceil(this.unfinished / this.workers.slots)
+  #call(worker: Worker, queue: TaskQueue<PoolTask>): void {
+    const share = Math.min(worker.tasksLeft, Math.ceil(this.unfinished / this.workers.slots))
     const batch = worker.journal === undefined ? undefined : this.#batcher.plan(queue.first!, share)
     const tasks: PoolTask[] = []
     while (tasks.length < (batch?.length ?? 1)) {
@@ -311,13 +362,14 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   async #run(worker: Worker, call: WorkerCall, canRecall: boolean): Promise<void> {
     this.#calls.add(call)
     if (canRecall) this.#recallable.add(call)
-    worker.beginCall()
+    const { taskCount } = call
+    this.workers.acquire(worker, taskCount)
     const began = performance.now()
     const started = await call.run()
     if (worker.journal !== undefined) this.#batcher.record(started, performance.now() - began)
     this.#calls.delete(call)
     this.#recallable.delete(call)
-    this.workers.release(worker)
+    this.workers.release(worker, taskCount - started.length)
     this.wake()
   }
 }

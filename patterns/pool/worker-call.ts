@@ -66,7 +66,8 @@ export class WorkerCall implements TaskHolder {
     const send = (): Promise<BatchReply> => this.scope.run(() => this.send())
     let reply: BatchReply | { readonly error: unknown }
     try {
-      reply = await (this.tasks[0]!.context?.run(send) ?? send())
+      // A batch has several submitters, so it stays in the context of the pool's opener.
+      reply = await (this.#batch === undefined ? this.tasks[0]!.context.run(send) : send())
     } catch (error) {
       reply = { error }
     }
@@ -77,10 +78,14 @@ export class WorkerCall implements TaskHolder {
     if (task !== undefined) {
       if ('error' in reply) await this.#fail(task, reply.error)
       else if (reply.length === 1) this.#succeed(task, reply[0])
-      else this.sink.requeue(task)
+      else this.sink.requeue(this.tasks.pop()!)
     }
     this.#killTimer?.stop()
     return this.tasks
+  }
+
+  get taskCount(): number {
+    return this.tasks.length
   }
 
   get lastTask(): PoolTask | undefined {

@@ -29,6 +29,8 @@ export class WorkerSet {
   readonly #hosts: PoolHosts
   /** Every worker that has not exited, oldest first. */
   readonly #all = new Set<Worker>()
+  /** Spent workers that finish their last tasks beside their replacements. At most as many as the pool's size. */
+  readonly #overlapping = new Set<Worker>()
   readonly #log = areaLog('nursery')
   readonly #adjust = (): void => this.#scope.run(() => this.#reconcile())
   readonly #onChange = (): void => {
@@ -36,7 +38,7 @@ export class WorkerSet {
     this.#demand.wake()
   }
   #max = 0
-  /** Workers that are starting or ready. */
+  /** Workers that count towards the pool's size. */
   #live = 0
   #opening: PromiseWithResolvers<void> | undefined
   #bootError: unknown
@@ -92,9 +94,10 @@ export class WorkerSet {
 
   /** The least loaded worker with room for a call. Older ones are preferred, so that surplus workers stay idle. */
   free(accepts?: (worker: Worker) => boolean, maxLoad: number = this.#settings.concurrency): Worker | undefined {
+    if (this.#overlapping.size > 0 && this.#busySlots >= this.slots) return undefined
     let best: Worker | undefined
     for (const worker of this.#all) {
-      if (worker.state !== 'ready' || worker.isSuspect || worker.isDraining) continue
+      if (worker.state !== 'ready' || worker.isSuspect || worker.isDraining || worker.tasksLeft === 0) continue
       if (worker.load >= (best?.load ?? maxLoad) || accepts?.(worker) === false) continue
       if (worker.load === 0) return worker
       best = worker
@@ -122,14 +125,44 @@ export class WorkerSet {
     if (this.#live < this.#max) this.#adjust()
   }
 
+  /** Called when a call begins. */
+  acquire(worker: Worker, tasks: number): void {
+    worker.beginCall(tasks)
+    this.#recycleIfSpent(worker)
+  }
+
   /** Called when a call has ended. */
-  release(worker: Worker): void {
-    worker.endCall()
+  release(worker: Worker, unstartedTasks: number): void {
+    worker.endCall(unstartedTasks)
+    this.#recycleIfSpent(worker)
     if (this.#idleTimer === undefined && this.#live > this.#min) this.#adjust()
   }
 
   get #min(): number {
     return this.#settings.min ?? this.#max
+  }
+
+  get #busySlots(): number {
+    return this.#all.values().reduce((sum, { load }) => sum + Math.min(load, this.#settings.concurrency), 0)
+  }
+
+  /**
+   * An idle worker exits before its replacement starts, which may need its memory. A partly busy one is replaced at once,
+   * or one long task would block its other slots.
+   */
+  #recycleIfSpent(worker: Worker): void {
+    if (worker.tasksLeft > 0 || worker.state !== 'ready' || worker.isDraining) return
+    if (worker.load === 0) return worker.retire()
+    if (worker.load >= this.#settings.concurrency || this.#overlapping.size >= this.#max) return
+    this.#overlapping.add(worker)
+    this.#retire(worker)
+    this.#onChange()
+  }
+
+  #onEnded(host: PoolHost, worker: Worker): void {
+    this.#all.delete(worker)
+    if (this.#overlapping.delete(worker)) for (const other of this.ready) this.#recycleIfSpent(other)
+    if (host.workers.delete(worker)) this.#onChange()
   }
 
   #reconcile(): void {
@@ -192,7 +225,7 @@ export class WorkerSet {
     host.workers.add(worker)
     this.#live++
     this.#all.add(worker)
-    void worker.ended.then(() => this.#all.delete(worker))
+    void worker.ended.then(() => this.#onEnded(host, worker))
   }
 
   /** Retries fail in the same way, so each reason is logged once. */
@@ -250,7 +283,7 @@ export class WorkerSet {
 
   /** Finishes the opening, or fails what waits for a pool without workers. */
   #checkAvailability(wanted: number): void {
-    const { on, waitMs } = this.#settings
+    const { on, waitMs, maxTasks } = this.#settings
     const isStarting = this.#hosts.all.some((host) => host.isStarting || host.isAsked)
     if (wanted === 0 || this.ready.length > 0) {
       this.#stopWaiting()
@@ -262,9 +295,11 @@ export class WorkerSet {
       return
     }
     if (this.#opening === undefined && this.#demand.unfinished === 0) return this.#stopWaiting()
-    if (this.#hosts.all.some(({ isRecovering }) => isRecovering)) return this.#stopWaiting()
-    // Once the pool is open, a hosting root may be rebooting, so a failed start there is not final.
-    const hasFailed = this.#bootError !== undefined && (this.#opening !== undefined || on === undefined)
+    if (this.#hosts.all.some((host) => host.isRecovering || host.isRecycling)) return this.#stopWaiting()
+    // Once the pool is open, a hosting root may be rebooting, so a failed start there is not final. Nor is one with
+    // `maxTasks`, where the pool itself has stopped a healthy worker.
+    const isFailureFinal = this.#opening !== undefined || (on === undefined && maxTasks === Infinity)
+    const hasFailed = this.#bootError !== undefined && isFailureFinal
     if ((hasFailed || this.#hasWaited) && !isStarting) return this.#giveUp()
     if (this.#waitTimer !== undefined) return
     if (this.#hosts.all.length === 0) this.#warn(`waiting up to ${waitMs} ms, because ${this.#whyNoWorker()}`)

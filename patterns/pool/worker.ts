@@ -42,6 +42,8 @@ export class Worker {
   isDraining = false
   /** Calls in flight. */
   load = 0
+  /** How many more tasks `maxTasks` lets it take. At 0, the worker is *spent*. */
+  tasksLeft: number
   wasUsed = false
   /** Whether it has finished a task, with a result or an error. */
   hasWorked = false
@@ -73,6 +75,7 @@ export class Worker {
     this.#runtime = runtime
     this.#settings = settings
     this.#events = events
+    this.tasksLeft = settings.maxTasks
     this.scope = new CancelScope(parent)
     this.scope.onCancel(() => {
       this.state = 'stopped'
@@ -90,12 +93,14 @@ export class Worker {
     return this.#process?.host
   }
 
-  beginCall(): void {
+  beginCall(tasks: number): void {
+    this.tasksLeft -= tasks
     this.load++
     this.wasUsed = true
   }
 
-  endCall(): void {
+  endCall(unstartedTasks: number): void {
+    this.tasksLeft += unstartedTasks
     this.load--
     if (this.load > 0) return
     this.idleSince = now()

@@ -100,3 +100,16 @@ test('a draining program finishes its running task, and starts none that waits i
   await Promise.all([left, ended])
   expect([seen.started, seen.ended]).toEqual([['long'], ['long']])
 })
+
+test('a higher priority overtakes the tasks that wait in a worker', async () => {
+  await withFarPool({}, async (plain) => {
+    const pool = plain.with(IDEMPOTENT)
+    const results = ['long', 0, 1].map((key) => pool.run(hold, key))
+    await nextTurn()
+    results.push(pool.with({ priority: 1 }).run(hold, 2))
+    await eventually('the waiting tasks are back', () => tasksInWorker(pool) === 1)
+    seen.released.add('long')
+    await Promise.all(results)
+    expect(seen.started).toEqual(['long', 2, 0, 1])
+  })
+})

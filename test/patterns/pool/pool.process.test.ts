@@ -17,7 +17,7 @@ import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { count, hold, type Job, pop, tasks, work, workAsStream } from './fixtures/tasks.ts'
+import { chunks, count, echo, hold, type Job, pop, tasks, work, workAsStream, workerId } from './fixtures/tasks.ts'
 
 const folder = useRuntimeDir()
 expectNothingLeft()
@@ -180,4 +180,41 @@ test('draining a busy worker fails no task and runs none twice', async () => {
     expect(results).toHaveLength(sent)
   })
   expect(runs()).toEqual(Array.from({ length: sent }, (_, n) => n))
+})
+
+test.each(['process', 'thread'] as const)(
+  'maxTasks counts each task of a batch, and loses no unread item, with start method %s',
+  async (startMethod) => {
+    await run(() =>
+      openPool({ modules: [tasks], size: 1, maxTasks: 334, startMethod }, async (pool) => {
+        const ids = await Array.fromAsync(pool.map(workerId, Array.from({ length: 1_001 })))
+        expect([...Map.groupBy(ids, (id) => id).values()].map(({ length }) => length)).toEqual([334, 334, 333])
+        const stream = pool.run(chunks, 1, 8_000_000)
+        expect(await stream.next()).toMatchObject({ done: false })
+        expect(ids).not.toContain(await pool.run(workerId))
+        expect(await stream.next()).toMatchObject({ done: true })
+      }),
+    )
+  },
+)
+
+test('a queue of 100,000 keeps its bound and its order, also when half of it is cancelled', async () => {
+  const maxQueue = 100_000
+  await run(() =>
+    openPool({ modules: [tasks], size: 1, maxQueue }, async (pool) => {
+      const abort = new AbortController()
+      const views = [pool, pool.with({ signal: abort.signal })]
+      const finished: number[] = []
+      const results = Array.from({ length: maxQueue + 1 }, async (_, n) => {
+        const priority = (n * 7_919) % 5_003
+        finished.push(await views[n % 2]!.with({ priority }).run(echo<number>, priority * 1e6 - n))
+      })
+      const refused = pool.run(echo, 0)
+      abort.abort('not needed')
+      await Promise.allSettled([refused, ...results])
+      await expect(refused).rejects.toMatchObject({ code: 'POOL_FULL' })
+      expect(finished).toHaveLength(maxQueue / 2 + 1)
+      expect(finished).toEqual(finished.toSorted((a, b) => b - a))
+    }),
+  )
 })

@@ -69,3 +69,16 @@ test('a task that no worker has the function for fails with the refusal', async 
     expect((await readVitals()).patterns).toMatchObject([{ retried: 0, replaced: 0 }])
   })
 })
+
+test('a higher priority overtakes the tasks that wait for the only worker with their function', async () => {
+  await withUnevenPool(2, async (pool) => {
+    const until = join(folder.path, 'go')
+    const results: Promise<unknown>[] = [pool.run(added, { n: 0, act: 'block', until }), pool.run(added, job(1))]
+    await pool.run(old, { n: 0 })
+    results.push(Array.fromAsync(pool.with({ priority: 1 }).run(addedStream, job(2))))
+    await pool.run(old, { n: 0 })
+    writeFileSync(until, '')
+    await Promise.all(results)
+    expect(runs()).toEqual([2, 1])
+  })
+})
