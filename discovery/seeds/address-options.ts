@@ -1,5 +1,5 @@
 import { multiaddr } from '@multiformats/multiaddr'
-import { readJoinSeeds } from './join-addresses.ts'
+import { keepDialable, readJoinSeeds } from './join-addresses.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { type OptionType, showGiven } from '../../node/input/read-options.ts'
@@ -28,7 +28,7 @@ export const relayType: OptionType<RelayOption> = (value, path) => {
     throw new InvalidArgument(
       `${path} must be 'off', 'offer', 'use', 'auto' or an array of addresses, got ${showGiven(value)}`,
     )
-  const addresses = readAddresses(value, path, 'dial')
+  const addresses = keepDialable(readAddresses(value, path, 'dial'), path)
   readJoinSeeds(addresses, path)
   return addresses
 }

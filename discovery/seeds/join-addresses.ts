@@ -1,4 +1,5 @@
 import { type Component, multiaddr } from '@multiformats/multiaddr'
+import { areaLog } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { PeerHint } from '../core/state/input.ts'
@@ -13,6 +14,8 @@ export const MAX_JOIN_ADDRESSES: number = coreLimits.seeds
  */
 export const MAX_JOIN_PLACES = 16
 const MAX_ADDRESS_CHARACTERS = 512
+/** The multiaddr protocols in the addresses that a root can dial. */
+const DIALABLE = /^(ip[46]|ip6zone|ipcidr|dns[46]?|dnsaddr|tcp|unix|memory|wss?|tls|sni|http-path|p2p|p2p-circuit)$/
 
 /**
  * Parses multiaddrs that end in a root's peer id, like those of `currentActor().addresses`.
@@ -43,7 +46,6 @@ export interface JoinSeeds {
  */
 export function readJoinSeeds(addresses: readonly string[], path = 'join'): JoinSeeds {
   if (!Array.isArray(addresses)) return { hints: readJoinAddresses(addresses), places: [] }
-  for (const address of addresses as readonly string[]) checkTransport(address, path)
   const places = [...new Set((addresses as readonly string[]).filter(isHostAndPort))]
   const hints = readJoinAddresses(
     (addresses as readonly string[]).filter((address) => !isHostAndPort(address)),
@@ -56,12 +58,19 @@ export function readJoinSeeds(addresses: readonly string[], path = 'join'): Join
   return { hints, places }
 }
 
-/** QUIC, WebTransport and WebRTC addresses are valid multiaddrs, which no root can dial. */
-function checkTransport(address: string, path: string): void {
-  if (!componentsOf(address).some(({ name }) => name === 'udp' || name.startsWith('webrtc'))) return
-  throw new InvalidArgument(
-    `${path} cannot use the address ${showGiven(address)}: greenroom has no QUIC, WebRTC or other UDP transport. Give a root's TCP or WebSocket address, like 'host:4001'`,
-  )
+/**
+ * Leaves out the addresses whose transport greenroom lacks, such as QUIC, with a warning.
+ *
+ * @throws InvalidArgument if no other address is left
+ */
+export function keepDialable(addresses: readonly string[], path: string): readonly string[] {
+  const unsupported = addresses.filter((address) => componentsOf(address).some(({ name }) => !DIALABLE.test(name)))
+  if (unsupported.length === 0) return addresses
+  const problem = `${path} cannot use ${unsupported.map((address) => showGiven(address)).join(', ')}: greenroom dials TCP, WebSocket and Unix sockets, and no QUIC, WebRTC or other transport`
+  if (unsupported.length === addresses.length)
+    throw new InvalidArgument(`${problem}. Give a root's TCP or WebSocket address, like 'host:4001'`)
+  areaLog('discovery').warn(`${problem}. Only the other addresses are used`)
+  return addresses.filter((address) => !unsupported.includes(address))
 }
 
 function isHostAndPort(address: string): boolean {

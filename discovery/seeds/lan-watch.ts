@@ -18,7 +18,7 @@ import type { Discovery } from '../shell/discovery.ts'
 const LAN_ANNOUNCE_MS = 10_000
 /** Maximum announcements decrypted per second. The rest are ignored. @limit Protocol */
 const MAX_LAN_READS = 64
-/** The mDNS service name, which other libp2p nodes use too. */
+/** The mDNS service name of libp2p. Our records have another format, so neither side discovers the other. */
 const SERVICE = '_p2p._udp.local'
 /** Bytes of one string of a TXT record (RFC 1035). */
 const TXT_BYTES = 255

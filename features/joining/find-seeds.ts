@@ -1,5 +1,5 @@
 import type { PeerHint } from '../../discovery/core/state/input.ts'
-import { readJoinAddresses, readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
+import { keepDialable, readJoinAddresses, readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
 import { type Membership, readMembership, storedGuestInvitation } from '../../discovery/admission/membership.ts'
 import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
@@ -77,7 +77,8 @@ export function readJoin(value: unknown, path: string): string | readonly string
     throw new InvalidArgument(
       `${path} takes an invitation, which begins with 'greenroom:', or addresses with a port, such as 'host:4001'`,
     )
-  const addresses = readAddresses(typeof value === 'string' ? splitList(value) : value, path, 'dial')
+  const given = readAddresses(typeof value === 'string' ? splitList(value) : value, path, 'dial')
+  const addresses = keepDialable(given, path)
   readJoinSeeds(addresses, path)
   return addresses
 }

@@ -6,7 +6,7 @@ import {
   MAX_INVITATION_ADDRESSES,
 } from '../../discovery/admission/invitation-format.ts'
 import { INVITATION_LIMITS, type InvitationLimits } from '../../discovery/admission/invitations.ts'
-import { readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
+import { keepDialable, readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
 import { readMesh } from '../../discovery/admission/mesh-files.ts'
 import { onlyAGuest, secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
@@ -70,7 +70,8 @@ export async function invite(mesh: string, options: InviteOptions = {}): Promise
   // Opening an unknown mesh would found it.
   if ((await secretHere(mesh)) === undefined) throw noOpenRoot(mesh)
   const { roots, ledger, invitations } = await readMesh(mesh)
-  const given = options.addresses?.slice(0, MAX_INVITATION_ADDRESSES).map((address) => withPeerId(address, roots, mesh))
+  const dialable = options.addresses && keepDialable(options.addresses, 'addresses')
+  const given = dialable?.slice(0, MAX_INVITATION_ADDRESSES).map((address) => withPeerId(address, roots, mesh))
   const addresses = given ?? externalAddresses(roots, options.uses !== undefined)
   if (addresses.length === 0) throw noOpenRoot(mesh)
   const token = await invitations.issue(options)

@@ -1,4 +1,5 @@
 import { isOtherMember, isSecretRefused } from '../../discovery/shell/dial-outcome.ts'
+import { FOREIGN_PEER, isForeignPeer } from '../../discovery/shell/foreign-peer.ts'
 import { newInvitationAdvice } from '../../discovery/admission/join-requests.ts'
 import { addToAddressBook, type KeptRoot, readKeptSeeds } from '../../discovery/seeds/address-book.ts'
 import { identifyRoots } from '../../discovery/seeds/identify-roots.ts'
@@ -208,6 +209,7 @@ function unreachable(mesh: string, roots: readonly Target[], cause?: unknown): G
   const shown = visible(tried.slice(0, MAX_SHOWN_ADDRESSES).join(', '))
   const more = tried.length > MAX_SHOWN_ADDRESSES ? ` and ${tried.length - MAX_SHOWN_ADDRESSES} more` : ''
   const what = roots.length === 0 ? 'this machine knows of no running member' : `no root answers at ${shown}${more}`
-  const message = `mesh '${mesh}' cannot be reached from here: ${what}`
+  const why = roots.length === 1 && isForeignPeer(cause) ? `: ${FOREIGN_PEER}` : ''
+  const message = `mesh '${mesh}' cannot be reached from here: ${what}${why}`
   return withRootsTried(new GreenroomError('MESH_UNREACHABLE', message, { cause }), roots)
 }

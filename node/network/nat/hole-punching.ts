@@ -25,8 +25,8 @@ export const MAX_PUNCHING = 64
 
 /**
  * TCP hole punching: both sides dial at once, each to the address at which the relay sees the other ("Peer-to-Peer
- * Communication Across Network Address Translators", Ford, Srisuresh and Kegel, 2005). The exchange follows libp2p's
- * DCUtR.
+ * Communication Across Network Address Translators", Ford, Srisuresh and Kegel, 2005). The idea is that of libp2p's
+ * DCUtR, but the messages are our own.
  *
  * Node cannot dial from a listening port. So each side connects to the relay from a fresh port, which Linux lets it
  * reuse to dial the peer. TCP's simultaneous open needs no listener.

@@ -6,6 +6,7 @@ import { tcp } from '@libp2p/tcp'
 import { createLibp2p } from 'libp2p'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { findActors, InvalidArgument, joinMesh, moveOnAfter } from '../../../index.ts'
+import { observeMesh } from '../../../observe.ts'
 import { withoutPeer } from '../../../node/network/connections/multiaddrs.ts'
 import { type Member, separateDirectories, shareSecret, startMember } from '../../hosts/support/member.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -88,9 +89,25 @@ test('a stock libp2p peer in join or connect is named as that', async () => {
     await expect(mesh.connect(address)).rejects.toThrow('it is not greenroom and lacks')
   await eventually('both seeds are reported', () => warnings().length >= 2)
   expect(warnings()).toEqual([expect.stringContaining('not greenroom'), expect.stringContaining('not greenroom')])
+  await mesh.leave()
+  await expect(observeMesh({ mesh: 'hosts', join: [withId] })).rejects.toThrow('not greenroom')
 })
 
-test('a QUIC address in join or connect is refused, and a truncated peer id is named', async () => {
+test('join warns once of the transports that it lacks, and uses its other addresses', async () => {
+  const [other] = await startOthers(1)
+  const usable = tcpOf(other!.addresses)
+  const lacking = ['/udp/4001/quic-v1', '/udp/4001/webrtc-direct', '/sctp/4001']
+  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  onTestFinished(() => write.mockRestore())
+  const join = [...lacking.map((transport) => usable.replace(/\/tcp\/\d+/, transport)), usable]
+  await using _mesh = await joinMesh({ ...OPTIONS, join })
+  await eventually('it has joined', () => names().length === 3)
+  const warnings = write.mock.calls.map(([line]) => String(line)).filter((line) => line.includes('no QUIC'))
+  expect(warnings).toEqual([expect.stringMatching(/quic-v1.*webrtc-direct.*sctp/)])
+  await other!.leave()
+})
+
+test('a lone QUIC address in join or connect is refused, and a truncated peer id is named', async () => {
   const quic = '/ip4/127.0.0.1/udp/4001/quic-v1/p2p/12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb'
   await expect(joinMesh({ ...OPTIONS, join: [quic] })).rejects.toThrow('no QUIC')
   await using mesh = await joinMesh(OPTIONS)
