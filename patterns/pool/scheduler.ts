@@ -1,5 +1,12 @@
 import { pollUntil } from '../../node/async/poll-until.ts'
-import { ActorDied, type ActorRef, DeadlineExceeded, GreenroomError, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
+import {
+  ActorDied,
+  type ActorRef,
+  DeadlineExceeded,
+  GreenroomError,
+  InvalidArgument,
+  LimitExceeded,
+} from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'

@@ -1,6 +1,15 @@
 import { Readable } from 'node:stream'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { BootFailed, findActor, InvalidArgument, openPool, type Pool, type PoolOptions, readVitals, startPool } from '../../../index.ts'
+import {
+  BootFailed,
+  findActor,
+  InvalidArgument,
+  openPool,
+  type Pool,
+  type PoolOptions,
+  readVitals,
+  startPool,
+} from '../../../index.ts'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
