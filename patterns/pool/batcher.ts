@@ -40,7 +40,7 @@ export class Batcher {
     let bytes = 0
     for (let task: PoolTask | undefined = first; task !== undefined && entries.length < most; task = task.next) {
       ms += this.#expectedMs(task.functionId)
-      if (ms > POOL_BATCH_MS || task.hasStreams || task.isTraced) break
+      if (ms > POOL_BATCH_MS || task.hasStreams || task.needsOwnCall) break
       const args = task.args.every(isSmall) ? task.args : tryEncode(task.args)
       if (args === undefined) break
       bytes += args.length

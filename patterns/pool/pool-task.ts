@@ -65,7 +65,12 @@ export class PoolTask extends CancelListener {
    * goes alone, so that another task's crashes cannot use up its attempts.
    */
   get canQueueInWorker(): boolean {
-    return this.options.retry === 'idempotent' && this.lostRuns === 0 && !this.isTraced
+    return this.options.retry === 'idempotent' && this.lostRuns === 0 && !this.needsOwnCall
+  }
+
+  /** A batch and a worker's queue use built-in calls, which have no span and pass no `send` interceptor. */
+  get needsOwnCall(): boolean {
+    return this.isTraced
   }
 
   get priority(): number {

@@ -189,17 +189,19 @@ test.each(releasesBefore('0.3.0'))(
 )
 
 test.each(oldestAndNewest(releasesSince('0.3.0')))(
-  'a worker of %s gets tasks ahead',
+  'a worker of %s gets tasks ahead, and is replaced after maxTasks',
   { timeout: INSTALL_MS },
   async (release) => {
     const env = { RELEASED_LIBRARY: pathToFileURL(join(await releasedBuild(release), 'index.ts')).href }
     await withHost('../../nursery/spawn/fixtures/released-host.ts', env, () =>
-      openPool({ modules: [hosted], on: 'old', size: 1 }, async (pool) => {
+      openPool({ modules: [hosted], on: 'old', size: 1, maxTasks: 70 }, async (pool) => {
+        const first = pool.workers[0]!.id
         delayWorkers(pool, 100)
         const waiting: number[] = []
         for await (const _ of pool.map(prepare, [...ALL, ...ALL], { retry: 'idempotent' }))
           waiting.push(tasksInWorker(pool))
         expect(Math.max(...waiting)).toBeGreaterThan(1)
+        expect(pool.workers[0]!.id).not.toBe(first)
       }),
     )
   },

@@ -1,6 +1,14 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
-import { openPool, type Pool, type PoolMapOptions, type PoolOptions, readVitals, sleep } from '../../../index.ts'
+import {
+  openPool,
+  type Pool,
+  type PoolMapOptions,
+  type PoolOptions,
+  readVitals,
+  sleep,
+  waitForActor,
+} from '../../../index.ts'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
@@ -107,7 +115,9 @@ test('a higher priority overtakes the tasks that wait in a worker', async () => 
     const results = ['long', 0, 1].map((key) => pool.run(hold, key))
     await nextTurn()
     results.push(pool.with({ priority: 1 }).run(hold, 2))
-    await eventually('the waiting tasks are back', () => tasksInWorker(pool) === 1)
+    await nextTurn()
+    // The worker reads the recall before this ping.
+    await (await waitForActor('pool')).ping()
     seen.released.add('long')
     await Promise.all(results)
     expect(seen.started).toEqual(['long', 2, 0, 1])
