@@ -5,7 +5,8 @@ const { crc32 } = process.getBuiltinModule('node:zlib')
 
 /** The most files that a cache folder keeps. One version of the packages needs about ten. */
 const MAX_FILES = 32
-const OWN_FOLDER = 'compile-cache'
+/** In `node_modules`, where watchers ignore names with a dot. `.cache` is often open to others, and is not ours to create. */
+const INSTALL_FOLDER = '.greenroom'
 const WRITABLE_BY_OTHERS = 0o022
 const STICKY = 0o1000
 const CHECKSUM_BYTES = 4
@@ -13,17 +14,25 @@ const CHECKSUM_BYTES = 4
 export const NO_CACHE_FOLDER = 'no cache folder is both writable and closed to other users'
 
 /**
- * The folders that hold linked and compiled code: the package's own, and the user's if that one is read-only. Whoever can
+ * The folders that hold linked and compiled code: the install's, and the user's if that one is read-only. Whoever can
  * write there could run code as this user, so a folder that is open to others is left out.
  */
 export function cacheFolders(bundle: string): { readonly all: string[]; readonly writable?: string } {
   // The owner of the install can change our code anyway.
   const owner = fs.statSync(bundle).uid
-  const own = open(join(bundle, OWN_FOLDER), (folder) => isClosed(folder, owner, false))
+  const path = installFolder(bundle)
+  // A link could lead through a folder that is open to others.
+  const own = open(path, (folder) => folder === path && isClosed(folder, owner, false))
   if (own !== undefined && canWrite(own)) return { all: [own], writable: own }
   const user = open(userFolder(), isClosedPath)
   const all = [own, user].filter((folder) => folder !== undefined)
   return user !== undefined && canWrite(user) ? { all, writable: user } : { all }
+}
+
+/** Uses the outermost `node_modules`, because an inner one is part of another package, or of pnpm's store. */
+function installFolder(bundle: string): string | undefined {
+  const [modules] = /^.*?[\\/]node_modules(?=[\\/])/.exec(fs.realpathSync.native(bundle)) ?? []
+  return modules === undefined ? undefined : join(modules, INSTALL_FOLDER)
 }
 
 function userFolder(): string | undefined {
@@ -44,7 +53,7 @@ export function cacheName(kind: 'library' | 'packages', identity: string | Buffe
 /** Removes what Node has compiled for this user. That holds the source of actors' modules. */
 export function removeCompiledModules(bundle: string): void {
   // A read-only install may have used the user's folder, although this one does not.
-  for (const folder of [join(bundle, OWN_FOLDER), userFolder()]) {
+  for (const folder of [installFolder(bundle), userFolder()]) {
     if (folder === undefined || !canWrite(folder) || !fs.statSync(folder).isDirectory()) continue
     // Node makes a sub-folder for each of its versions and each user.
     const compiled = fs.readdirSync(folder).filter((name) => /^v\d+\./.test(name))

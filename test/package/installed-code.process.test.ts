@@ -73,7 +73,7 @@ test.skipIf(process.platform === 'win32')('a cache that other users can write is
   const code = readFileSync(file, 'utf8')
   onTestFinished(() => writeFileSync(file, code))
   writeFileSync(file, `${code}\nconsole.log(new Error().stack.includes('/packages-') ? 'cache' : 'package')\n`)
-  const cache = join(dist, 'boot/compile-cache')
+  const cache = join(project, 'node_modules/.greenroom')
   const { mode } = statSync(cache)
   const node = async (...args: string[]): Promise<string> =>
     await execute(process.execPath, args, project, { env: { XDG_CACHE_HOME: cache } })

@@ -32,7 +32,7 @@ test.each(['writable', 'read-only'])(
     const project = await newProject()
     const home = mkdtempSync(join(tmpdir(), 'greenroom-host-'))
     onTestFinished(() => [project, home].forEach((folder) => rmSync(folder, { recursive: true, force: true })))
-    const own = join(project, 'node_modules/greenroom/dist/boot/compile-cache')
+    const own = join(project, 'node_modules/.greenroom')
     if (install === 'read-only') writeFileSync(own, 'a file where the folder should be')
     const recipe = randomUUID()
     await writeFiles(project, {
@@ -43,7 +43,7 @@ test.each(['writable', 'read-only'])(
     const env = { ...folders, GREENROOM_MESH: 'shop', NODE_COMPILE_CACHE: undefined }
     const greenroom = async (...args: string[]): Promise<string> =>
       await execute(process.execPath, [join(project, COMMAND), ...args], join(project, 'shop'), { env })
-    const onHost = [home, join(project, 'node_modules/greenroom')]
+    const onHost = [home, join(project, 'node_modules/greenroom'), ...(install === 'writable' ? [own] : [])]
 
     await greenroom('up', '--name', 'alpha', '--listen', '127.0.0.1:0', '--allow-code', '--detach')
     try {

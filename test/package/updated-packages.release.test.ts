@@ -29,7 +29,7 @@ let home: string
 
 beforeAll(async () => {
   project = await newProject()
-  own = join(project, 'node_modules/greenroom/dist/boot/compile-cache')
+  own = join(project, 'node_modules/.greenroom')
   home = join(project, 'home')
   writeFileSync(join(project, 'main.js'), PROGRAM)
   appendFileSync(

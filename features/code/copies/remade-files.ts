@@ -8,7 +8,8 @@ import { exists } from './files.ts'
 /** A larger file is not compared with the next version's, and counts as left behind. @limit Internal */
 const MAX_COMPARED_BYTES = 32 * 1024 * 1024
 
-const OWN_CACHE = /(?:^|\/)greenroom\/dist\/boot\/compile-cache\//
+/** Releases before 0.7.0 write into their package. */
+const OWN_CACHE = /(?:^|\/)(?:node_modules\/\.greenroom|greenroom\/dist\/boot\/compile-cache)\//
 const CACHE = /(?:^|\/)(?:node_modules\/\.(?:cache|vite)|\.next\/cache)\/|\.tsbuildinfo$/
 /** Only tools write into these. `.next/standalone` is a whole application. */
 const TOOL_FOLDER = /^(?:.*\/)?\.(?:cache|next(?!\/standalone)|nuxt|svelte-kit|turbo|parcel-cache|prisma)(?=\/)/

@@ -11,7 +11,7 @@ import type { Globs } from './globs.ts'
 import { statOf, type Dependency } from './resolver.ts'
 import { isExecutable } from './snapshot.ts'
 
-/** greenroom writes here as it runs, so that each command would make a new version. */
+/** Releases before 0.7.0 write here as they run, so that each command would make a new version. */
 const OWN_COMPILE_CACHE = join(sep, 'greenroom', 'dist', 'boot', 'compile-cache')
 /** The parts of greenroom's package that hold its manual, which no host needs. */
 const OWN_MANUAL = new Set(['docs', 'examples', 'bench', 'ARCHITECTURE.md', 'CHANGELOG.md', 'llms.txt'])

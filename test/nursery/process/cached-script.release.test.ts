@@ -1,6 +1,15 @@
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { copyFileSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -17,23 +26,33 @@ const SCRIPT = `(() => {
 const withoutChecksum = (file: string): Buffer => readFileSync(file).subarray(0, -4)
 
 describe('the compile cache of the boot script', () => {
+  let project: string
   let folder: string
   let cache: string
   let home: string
 
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), 'greenroom-cached-script-'))
-    cache = join(folder, 'compile-cache')
+    project = mkdtempSync(join(tmpdir(), 'greenroom-cached-script-'))
+    folder = join(project, 'node_modules/greenroom')
+    mkdirSync(folder, { recursive: true })
+    writeFileSync(join(folder, 'package.json'), '{"type":"module"}')
+    cache = join(project, 'node_modules/.greenroom')
     home = join(folder, 'home')
-    for (const file of ['cached-script.ts', 'cache-folder.ts'])
-      copyFileSync(new URL(`../../../startup/bundle/${file}`, import.meta.url), join(folder, file))
+    for (const file of ['cached-script', 'cache-folder'])
+      writeFileSync(
+        join(folder, `${file}.js`),
+        fixtureScript(new URL(`../../../startup/bundle/${file}.ts`, import.meta.url)),
+      )
     writeFileSync(join(folder, 'library.js'), SCRIPT)
     writeFileSync(
       join(folder, 'boot.mjs'),
-      fixtureScript(new URL('fixtures/cached-boot.ts', import.meta.url)).replace('../../../../startup/bundle/', './'),
+      fixtureScript(new URL('fixtures/cached-boot.ts', import.meta.url)).replace(
+        '../../../../startup/bundle/cached-script.ts',
+        './cached-script.js',
+      ),
     )
   })
-  afterEach(() => rmSync(folder, { recursive: true, force: true }))
+  afterEach(() => rmSync(project, { recursive: true, force: true }))
 
   async function boot(...args: string[]): Promise<string> {
     const env = { ...process.env, XDG_CACHE_HOME: home, NODE_COMPILE_CACHE: undefined }
@@ -113,7 +132,7 @@ describe('the compile cache of the boot script', () => {
     expect(kept().at(-1)).toBe(1)
   })
 
-  test('is kept per user when the package is read-only, and skipped when nothing is writable', async () => {
+  test('is kept per user when the install is read-only, and skipped when nothing is writable', async () => {
     writeFileSync(cache, 'a file where the folder should be')
     expect(await boot('f0')).toBe('3')
     expect(readFileSync(cache, 'utf8')).toBe('a file where the folder should be')
