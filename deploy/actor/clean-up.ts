@@ -3,7 +3,7 @@ import { constants } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { CANCEL_GRACE_MS } from '../../nursery/nursery-options.ts'
-import { hasOwnSigtermHandler, wasSigtermHandled } from '../../nursery/process/stop-signal.ts'
+import { hasOwnHandler, wasSigtermHandled } from '../../nursery/process/stop-signal.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { DrainParticipant } from '../../nursery/runtime/drain-participant.ts'
 import { exitSteps } from '../../nursery/runtime/exit-step.ts'
@@ -30,7 +30,7 @@ export class CleanUp implements DrainParticipant {
   async onEnd(leftMs: number): Promise<void> {
     const deadline = performance.now() + leftMs
     if (this.#main !== undefined) await this.#stopMain(this.#main)
-    if (hasOwnSigtermHandler() || wasSigtermHandled()) this.#signalAtExit(Math.max(0, deadline - performance.now()))
+    if (hasOwnHandler('SIGTERM') || wasSigtermHandled()) this.#signalAtExit(Math.max(0, deadline - performance.now()))
     else if (this.#main?.isRunning === true)
       printWarning(`${this.#main.id} does not stop at its cancel, so it is cut off`)
   }

@@ -27,7 +27,7 @@ import { useLimits } from '../../nursery/process/node-options.ts'
 import { openParentChannel } from './parent-channel.ts'
 import { ignoreTerminalErrors } from '../root/process-signals.ts'
 import { warmUp } from './warm-up.ts'
-import { hasOwnSigtermHandler, noteHandledSigterm, noteStopSignal } from '../../nursery/process/stop-signal.ts'
+import { hasOwnHandler, noteHandledSigterm, noteStopSignal } from '../../nursery/process/stop-signal.ts'
 import { applyEnvironment } from '../../nursery/process/environment.ts'
 import { resolveTypeScriptImports } from '../../nursery/process/typescript-imports.ts'
 import { asCause, because } from '../../node/history/causes.ts'
@@ -199,7 +199,7 @@ async function stopWithExitStep(actor: ActorRuntime, reason: Cancelled): Promise
 /** A service manager signals every process at once. Only the parent can tell whether the whole tree is stopping. */
 function deferSigterm(): void {
   // This listener runs first, so a `once` handler is still counted.
-  if (hasOwnSigtermHandler()) return noteHandledSigterm()
+  if (hasOwnHandler('SIGTERM')) return noteHandledSigterm()
   noteStopSignal()
   void parent.send({ type: 'signalled', drainMs: runtime?.drain.isWanted === true ? runtime.drain.limitMs : 0 })
 }

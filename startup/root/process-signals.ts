@@ -8,9 +8,10 @@ import { MAX_TREE_CHILDREN, TREE_TIMEOUT_MS } from '../../nursery/events/actor-t
 import { describeActor } from '../../nursery/inspect/describe-tree.ts'
 import { showTree } from '../../nursery/inspect/show-tree.ts'
 import { drainUnderWatchdog, startStopDeadline } from '../../nursery/runtime/stop-deadline.ts'
-import { noteStopSignal, SAME_SIGNAL_MS } from '../../nursery/process/stop-signal.ts'
+import { hasOwnHandler, noteStopSignal, SAME_SIGNAL_MS } from '../../nursery/process/stop-signal.ts'
 import { listWork, MAIN_FUNCTION, unfinishedWork } from '../../nursery/runtime/unfinished-work.ts'
 import { exitWhenWritten } from './exit-when-written.ts'
+import { isRestartedBySigusr2 } from './nodemon.ts'
 
 /** The shell's convention: 128 plus the signal number. */
 const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const
@@ -19,7 +20,7 @@ const ENDING_SIGNALS = Object.keys(EXIT_CODES) as EndingSignal[]
 
 /**
  * Signal handling for a root that owns its process. The first terminating signal cancels the root, and sets the exit
- * code after clean-up. SIGUSR2 prints the actor tree.
+ * code after clean-up. SIGUSR2 prints the actor tree, unless it is nodemon's signal to restart.
  */
 export class ProcessSignals {
   #received: EndingSignal | undefined
@@ -27,6 +28,7 @@ export class ProcessSignals {
   #receivedAt = 0
   #runtime: ActorRuntime | undefined
   #showing = false
+  readonly #isUnderNodemon = isRestartedBySigusr2()
   /** Whether the function given to `run` is still running. */
   isMainRunning = false
   readonly #onEnd = (signal: NodeJS.Signals): void => {
@@ -42,11 +44,12 @@ export class ProcessSignals {
       process.exit(EXIT_CODES[known === 'SIGINT' ? known : this.#received])
     }
   }
-  readonly #onShow = (): void => void this.#show()
+  readonly #onSigusr2 = (): void => void this.#restartOrShow()
 
   constructor() {
     for (const signal of ENDING_SIGNALS) process.on(signal, this.#onEnd)
-    process.on('SIGUSR2', this.#onShow)
+    // It runs first, so that the program's `once` handler is still counted.
+    process.prependListener('SIGUSR2', this.#onSigusr2)
   }
 
   /** Sets the actor to cancel. A signal that arrived during its boot cancels it now. */
@@ -73,7 +76,20 @@ export class ProcessSignals {
     const drained = this.#runtime?.drain.stopReason
     if (drained !== undefined && isCancellationError(thrown, drained)) await exitWhenWritten(0)
     for (const signal of ENDING_SIGNALS) process.off(signal, this.#onEnd)
-    process.off('SIGUSR2', this.#onShow)
+    process.off('SIGUSR2', this.#onSigusr2)
+  }
+
+  async #restartOrShow(): Promise<void> {
+    // A program with its own handler stops itself, or raises the signal again.
+    if (hasOwnHandler('SIGUSR2') || !(await this.#isUnderNodemon)) return await this.#show()
+    // nodemon repeats its signal when the children have gone.
+    if (this.#received !== undefined) return
+    // If the user has sent the signal, nodemon restarts only a program that dies of it.
+    process.once('exit', () => {
+      process.removeAllListeners('SIGUSR2')
+      process.kill(process.pid, 'SIGUSR2')
+    })
+    this.#onEnd('SIGTERM')
   }
 
   async #stop(signal: EndingSignal): Promise<void> {

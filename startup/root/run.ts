@@ -30,8 +30,8 @@ export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: o
  *
  * SIGINT, SIGTERM and SIGHUP cancel the actor. After clean-up the process exits with 130, 143 or 129. Clean-up may
  * take 1,800 ms, or as long as `graceMs` allows. A second SIGINT or SIGTERM forces the exit. SIGUSR2
- * writes the actor tree to stderr. With `drainMs`, SIGTERM first lets the calls in flight finish. If
- * `greenroom drain` cancels the function, the process exits with 0.
+ * writes the actor tree to stderr, but acts as SIGTERM if nodemon restarts the program with it. With `drainMs`, SIGTERM
+ * first lets the calls in flight finish. If `greenroom drain` cancels the function, the process exits with 0.
  *
  * @returns the function's value, after every child process has exited
  * @throws whatever the function throws
