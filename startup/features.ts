@@ -50,6 +50,7 @@ export const FEATURES: readonly Feature[] = [
   network.seedLookup,
   network.routes,
   network.relay,
+  network.fixedPorts,
   network.handoff,
   network.sharedPort,
   network.meshProfile,

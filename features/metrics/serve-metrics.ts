@@ -7,6 +7,7 @@ import { VITALS } from '../../nursery/events/builtins.ts'
 import { readVitalsOf } from '../../nursery/inspect/read-vitals.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
+import { Handover } from '../../nursery/runtime/handover.ts'
 import type { Teardown } from '../../nursery/runtime/teardown.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import type { EndpointAddress } from '../../telemetry/endpoint.ts'
@@ -35,6 +36,7 @@ export async function metrics(address: EndpointAddress, teardown: Teardown): Pro
   const up = Promise.withResolvers<ActorRuntime>()
   const libp2p = libp2pMetrics()
   const functions = new FunctionBudget()
+  const handover = address.port === 0 ? undefined : await Handover.take(`${address.host}:${address.port}`, teardown)
   const endpoint = await serveText(address, async () => {
     const runtime = await up.promise
     const { readings, silent } = await readTreeOf(runtime)
@@ -49,6 +51,7 @@ export async function metrics(address: EndpointAddress, teardown: Teardown): Pro
     afterJoin(runtime) {
       up.resolve(runtime)
       runtime.atEnd(() => endpoint.close())
+      handover?.offer(runtime, () => endpoint.close())
     },
   }
 }

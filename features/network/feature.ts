@@ -106,6 +106,19 @@ export const relay: Feature<RelayFeatureOptions, SeedSettings & { readonly relay
   },
 }
 
+/** A port other than 0, or a socket's path. */
+const FIXED_ADDRESS = /\/tcp\/[1-9]|^\/unix\//
+
+export const fixedPorts: Feature<object, RouteSettings> = {
+  async start({ isResident }, { options: { network }, teardown }) {
+    // The other programs of a machine need the resident root's port, and its lock keeps a second one from starting.
+    if (isResident === true || typeof network?.listen !== 'object') return undefined
+    const addresses = network.listen.filter((address) => FIXED_ADDRESS.test(address) && !isRelayed(address))
+    if (addresses.length === 0) return undefined
+    return await (await import('./fixed-ports.ts')).fixedPorts(addresses, teardown)
+  },
+}
+
 export const handoff: Feature = {
   // Only Linux is known to keep a socket intact when its sender closes it before the receiver has it.
   async start(_settings, { options: { network, secrets } }) {

@@ -43,6 +43,8 @@ import { nearbyAddresses, announcedAddresses } from './connections/announced-add
 import { skipProtocolWrites } from './libp2p-internals/skip-protocol-writes.ts'
 import { upgradeSocket } from './libp2p-internals/tcp-sockets.ts'
 import { HANDOFF_ACCEPTED } from './handoff/handoff-request.ts'
+import { stopAccepting } from './libp2p-internals/stop-accepting.ts'
+import { listenAddresses } from './transports/direct-transports.ts'
 import { isSp } from './transports/transport-addresses.ts'
 
 const LOOPBACK = '/ip4/127.0.0.1/tcp/0'
@@ -100,6 +102,8 @@ export interface Network extends CallingNetwork {
   foundAddresses(): string[]
   /** Addresses for processes on this machine. Announced ones may work only from outside. */
   nearby(): readonly string[]
+  /** Frees one of the `listen` addresses, and listens on a free port instead. Connections stay open. */
+  moveListener(address: string): Promise<void>
   /** Only roots gossip. */
   readonly gossip: GossipSub | undefined
   /**
@@ -146,6 +150,11 @@ export async function startNetwork(given: NetworkOptions): Promise<Network> {
     const direct = new DirectUpgrade(node, parts, dialling)
     if (gossip !== undefined) introductions?.follow(network.duplicates, gossip)
     const mapper = await startPortMapper(options, parts)
+    let unmapping: Promise<void> | undefined
+    const unmap = async (): Promise<void> => {
+      unmapping ??= mapper?.close()
+      await unmapping
+    }
     // Announced addresses replace all others.
     const mapped = (): string[] =>
       mapper === undefined || options.announce?.length
@@ -158,10 +167,15 @@ export async function startNetwork(given: NetworkOptions): Promise<Network> {
       addresses: () => announcedAddresses(node, parts.addressManager, foundAddresses()),
       foundAddresses,
       nearby: () => nearbyAddresses(node, parts),
+      moveListener: async (address) => {
+        // At the stop, it would remove the mapping of the port's next owner.
+        await unmap()
+        await moveListener(parts, address)
+      },
       stop: async () => {
         direct.close()
         closing.abort(new Error('the actor is stopping'))
-        await Promise.all([mapper?.close(), network.stop()])
+        await Promise.all([unmap(), network.stop()])
       },
       gossip,
       refusePeers: (isRefused) => blocked.refuse(isRefused),
@@ -211,6 +225,14 @@ export async function startCallingNetwork(
   const node = await outsideScopes(async () => await startNode({ ...options, secret }, [], blocked, floods, {}))
   const { parts } = node.services as unknown as Pick<Services, 'parts'>
   return wrap(node, secret, blocked, floods, new Dialling(node, blocked, parts), {})
+}
+
+async function moveListener({ transportManager }: Services['parts'], address: string): Promise<void> {
+  const free = address.startsWith(UNIX) ? LOOPBACK : address.replace(/\/tcp\/\d+/, '/tcp/0')
+  // The new one comes first, because peers abort their connections to an IP address that an actor no longer lists.
+  await transportManager.listen([multiaddr(free)])
+  for (const listener of transportManager.getListeners())
+    if (listenAddresses.get(listener)?.equals(multiaddr(address)) === true) stopAccepting(listener)
 }
 
 async function startPortMapper(

@@ -57,6 +57,8 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
    *
    * `ws://host:port` selects WebSocket. `sp+tcp://host:port` and `sp+ipc:///path` select nanomsg.
    *
+   * A draining root leaves an address to a starting root that has the same one, and moves to a free port.
+   *
    * A root that other machines cannot dial is reached through a relay, unless this option has only loopback addresses.
    * Then their `findActor` skips it and its local children, and `waitForActor` keeps waiting and logs a warning.
    */

@@ -31,6 +31,8 @@ export interface RootConfig extends JoinTarget {
   /** Without `listen`, the libp2p node picks free local addresses. */
   readonly network: NetworkSettings & { readonly listen: readonly string[] | undefined }
   readonly keepsIdentity: boolean
+  /** Names the things that this root cannot share with its previous version, and waits for. */
+  readonly locks: readonly string[]
   /** Where votes are stored, if this root can be a declared elector. */
   readonly voteFile: Parameters<typeof openVoteFile>[0] | undefined
 }
@@ -112,6 +114,7 @@ export async function loadRootConfig(
       ...FEATURES.map((feature) => configure(feature, options, root)),
     ) as GuestSettings,
     keepsIdentity: identity === 'kept',
+    locks: isResident ? [] : locksOf(options, mayVote(quorum, name)),
     voteFile: mesh !== undefined && mayVote(quorum, name) ? { mesh, name, stateDir: arbiter.stateDir } : undefined,
   }
 }
@@ -123,6 +126,15 @@ function withDeployedDefaults(options: MeshOptions): MeshOptions {
   const { host: _host, ...defaults } = deployed
   const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))
   return { ...defaults, ...given, groups: [...new Set([...defaults.groups, ...(options.groups ?? [])])] }
+}
+
+function locksOf({ identity, gateway, allowCode }: MeshOptions, isElector: boolean): string[] {
+  const locks: string[] = []
+  if (identity === 'kept') locks.push('kept identity')
+  if (isElector) locks.push('votes')
+  if (gateway !== undefined) locks.push('gateway')
+  if (allowCode) locks.push('code cache')
+  return locks
 }
 
 function configure(feature: Feature, options: MeshOptions, root: RootFacts): object {

@@ -8,6 +8,7 @@ import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
 import { findSeeds, type MeshSeeds } from '../../features/joining/find-seeds.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { Handover } from '../../nursery/runtime/handover.ts'
 import { privateMesh, type RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
 import { startRuntime } from '../runtime/start-runtime.ts'
 import { Teardown } from '../../nursery/runtime/teardown.ts'
@@ -22,13 +23,16 @@ import type { SeedSettings } from '../../features/network/feature.ts'
 export async function startRoot(config: RootConfig, ownsProcess = false): Promise<ActorRuntime> {
   // Runs only if the start fails. A running actor closes these itself.
   const rollback = new Teardown()
+  const teardown = new Teardown()
+  rollback.add(() => teardown.run())
   try {
     const seeds = await findSeeds(config)
     const { files, ...access } = await openAccess(config, rollback)
+    const locks = await awaitLocks(config, files, teardown)
     const votes = config.voteFile && (await openVoteFile(config.voteFile))
     rollback.add(() => votes?.close())
     const features: SeedSettings = { ...config.features, seeds }
-    return await startRuntime({
+    const options: RuntimeOptions = {
       ...features,
       ...config.actor,
       ...access,
@@ -40,11 +44,24 @@ export async function startRoot(config: RootConfig, ownsProcess = false): Promis
       ownsProcess,
       files,
       votes,
-    })
+    }
+    const runtime = await startRuntime(options, teardown)
+    locks?.offer(runtime)
+    return runtime
   } catch (error) {
     await rollback.run()
     throw error
   }
+}
+
+async function awaitLocks(
+  { actor, locks }: RootConfig,
+  files: MeshFiles | undefined,
+  teardown: Teardown,
+): Promise<Handover | undefined> {
+  if (files === undefined || locks.length === 0 || actor.sharesProcess === true) return undefined
+  const { awaitPreviousVersion } = await import('./await-previous-version.ts')
+  return await awaitPreviousVersion(files.rendezvous, actor.name, locks, teardown)
 }
 
 /**

@@ -23,8 +23,10 @@ import { BUILTINS, FEATURES } from '../features.ts'
 import { Builtins } from '../../rpc/functions/builtins.ts'
 
 /** Boots a root or a child, with its features. Resolves after its first sync with the mesh. */
-export async function startRuntime(options: RuntimeOptions): Promise<ActorRuntime> {
-  const teardown = new Teardown()
+export async function startRuntime(
+  options: RuntimeOptions,
+  teardown: Teardown = new Teardown(),
+): Promise<ActorRuntime> {
   let runtime: ActorRuntime | undefined
   try {
     const hooks: FeatureHooks[] = []

@@ -1,4 +1,4 @@
-import type { Connection, Libp2p } from '@libp2p/interface'
+import type { Connection, Libp2p, Listener } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { BlockedPeers } from './blocked-peers.ts'
@@ -52,7 +52,7 @@ export interface Libp2pComponents {
   readonly transportManager: {
     dial(address: Multiaddr, options: TransportDialOptions): Promise<Connection>
     listen(addresses: Multiaddr[]): Promise<void>
-    getListeners(): { getAddrs(): Multiaddr[] }[]
+    getListeners(): Listener[]
   }
   /** Loads the relay transport. Present only if the node started without it. */
   readonly loadRelay?: () => Promise<void>

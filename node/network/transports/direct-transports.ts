@@ -19,6 +19,9 @@ const OPTIONAL = new Set<OptionalTransport>([
   { name: 'nanomsg', matches: isSp, load: async () => (await import('./sp/pair-transport.ts')).pairTransport },
 ])
 
+/** The address that each direct listener was given. */
+export const listenAddresses: WeakMap<Listener, Multiaddr> = new WeakMap()
+
 /** Gives later nodes one more transport. With it, observers, guests and joiners reach a test mesh. */
 export function addTransport(transport: OptionalTransport): void {
   OPTIONAL.add(transport)
@@ -61,7 +64,12 @@ function keepingAddresses(listener: Listener): Listener {
       return latest
     }
   }
-  return Object.assign(listener, { getAddrs })
+  const stockListen = listener.listen.bind(listener)
+  const listen = async (address: Multiaddr): Promise<void> => {
+    listenAddresses.set(listener, address)
+    await stockListen(address)
+  }
+  return Object.assign(listener, { getAddrs, listen })
 }
 
 async function onDemand({ name, matches, load }: OptionalTransport, listen: readonly string[]): Promise<MakeTransport> {

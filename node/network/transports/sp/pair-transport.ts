@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto'
 import { once, setMaxListeners } from 'node:events'
-import { connect } from 'node:net'
+import { connect, type Server } from 'node:net'
 import {
   type ComponentLogger,
   type Connection,
@@ -73,6 +73,11 @@ class PairListener extends TypedEventEmitter<ListenerEvents> implements Listener
     const onPipe = (pipe: SpPipe): void => this.#serve(pipe, address)
     this.#listening = { address, server: await listenSp(spEndpoint(address.toString())!, { ...PAIR, onPipe }) }
     this.safeDispatchEvent('listening')
+  }
+
+  /** Named as in libp2p's listeners, for `stopAccepting`. */
+  get server(): Server | undefined {
+    return this.#listening?.server.netServer
   }
 
   getAddrs(): Multiaddr[] {

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { lstat, rm } from 'node:fs/promises'
-import { connect, createServer, isIPv6, type Socket } from 'node:net'
+import { connect, createServer, isIPv6, type Server, type Socket } from 'node:net'
 import { LoopTimer } from '../../../scopes/loop-timer.ts'
 import { HANDSHAKE_TIMEOUT_MS } from '../../connections/inbound-handshakes.ts'
 import type { SpEndpoint } from '../transport-addresses.ts'
@@ -20,6 +20,7 @@ export interface SpServerOptions extends Omit<SpPipeOptions, 'isIpc'> {
 }
 
 export interface SpServer {
+  readonly netServer: Server
   /** The bound port; undefined for IPC. */
   readonly port: number | undefined
   /** Closes all pipes, and removes the socket file. */
@@ -52,6 +53,7 @@ export async function listenSp(endpoint: SpEndpoint, options: SpServerOptions): 
   server.on('error', () => {})
   const address = server.address()
   return {
+    netServer: server,
     port: typeof address === 'string' ? undefined : address?.port,
     close: async () => {
       for (const socket of sockets) socket.destroy()
