@@ -41,6 +41,14 @@ export {
   type ExposeOptions,
   type FunctionKind,
 } from './rpc/functions/exposed.ts'
+export { named } from './rpc/functions/named.ts'
+export {
+  intercept,
+  type CallMeta,
+  type InterceptedCall,
+  type InterceptOptions,
+  type Interceptor,
+} from './rpc/functions/intercept.ts'
 export type { StandardSchema } from './rpc/functions/standard-schema.ts'
 export type { Portal } from './rpc/caller/portal.ts'
 export type { CallOptions } from './rpc/caller/call-options.ts'

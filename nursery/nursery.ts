@@ -1,7 +1,7 @@
 import { noteBlockEnd } from '../node/scopes/block-ends.ts'
 import { CancelScope, currentScope } from '../node/scopes/cancel-scope.ts'
 import { WorkList } from '../node/scopes/open-work.ts'
-import { Cancelled, describeDeath } from '../node/errors/errors.ts'
+import { Cancelled, describeDeath, InvalidArgument } from '../node/errors/errors.ts'
 import { readOptions } from '../node/input/read-options.ts'
 import { checkBody, MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
 import type { Target } from '../rpc/caller/target.ts'
@@ -336,7 +336,9 @@ class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
     fn: F,
     ...args: Parameters<F>
   ): Promise<Portal<RunResult<F>>> {
-    const { module } = exposedFunction(fn)
+    const { id, module } = exposedFunction(fn)
+    if (module === undefined)
+      throw new InvalidArgument(`runInActor needs the code of ${id}, which named() lacks: import the function itself`)
     const { name, ...options } = oneShotOptions(nameOrOptions)
     for (const [i, arg] of args.entries()) if (!isStream(arg) && !isPortal(arg)) transferable(arg, `args[${i}]`)
     if (options.on !== undefined) await loadPlacement(this.#runtime)

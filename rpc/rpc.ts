@@ -64,6 +64,7 @@ const OF_CALLER = [
 const OF_LANES = ['showGrants', 'callsTo'] as const
 const OF_CALLEE = [
   'allow',
+  'nameCallers',
   'perform',
   'setGuard',
   'peerHas',

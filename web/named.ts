@@ -1,9 +1,7 @@
 import * as option from '../node/input/option-types.ts'
 import { type AnyFunction, checkFunctionId } from '../rpc/functions/exposed.ts'
-import type { RunResult } from '../rpc/caller/call-types.ts'
+import type { KindOf } from '../rpc/functions/named.ts'
 import type { Named } from './types.ts'
-
-type KindOf<F extends AnyFunction> = RunResult<F> extends AsyncIterable<unknown> ? [kind: 'stream'] : [kind?: 'value']
 
 /**
  * Refers to an exposed function by its id and its type. The page then ships none of the actor's code.

@@ -26,6 +26,7 @@ import { FIND_OPTIONS, inGroup, type Selection, select, selectionOf, type Where 
 import type { Registry } from '../core/registry/registry.ts'
 import type { ActorRecord } from '../records/record.ts'
 import { trackCall } from '../../node/scopes/open-work.ts'
+import { interceptorsFor } from '../../rpc/functions/intercept.ts'
 
 /**
  * The recipients of a broadcast. Give at least one of `name`, `group` and `where`; an actor must match all given.
@@ -73,7 +74,7 @@ type ReturnsValue<F extends AnyFunction> = [ReturnType<F>] extends [never]
  *
  * Recipients are chosen when the broadcast starts. Recipients in the same remote tree share one message to their root,
  * which calls them and returns their outcomes together. Each actor applies its own allow-list. The scope's cancellation
- * and deadline apply to every call.
+ * and deadline apply to every call. An actor with a `send` interceptor calls each recipient directly.
  *
  * If a forwarding root dies before it answers, all its calls reject with `ActorDied`, although they may have run. The
  * results from one tree may total 64 MiB. To call the same few actors again and again, it is faster to keep their
@@ -109,9 +110,12 @@ export async function broadcast<F extends AnyFunction>(
   const discovery = currentDiscovery()
   const { registry } = discovery.state
   const records = recipientsOf(discovery.directory, selection)
-  const parts = partsOf(registry, discovery.root, records)
+  const interceptors = interceptorsFor('send', functionId, currentScope())
+  // Interceptors decide for each recipient, so those cannot share a message.
+  const parts =
+    interceptors === undefined ? partsOf(registry, discovery.root, records) : records.map((one) => ({ actors: [one] }))
   const outcomes = new Map<string, Outcome>()
-  const call = { functionId, args, timeoutMs }
+  const call = { functionId, args, timeoutMs, interceptors }
   const callAll = async (): Promise<unknown> =>
     await Promise.all(parts.map(async (part) => await perform(discovery, part, call, outcomes)))
   const calls =

@@ -156,6 +156,7 @@ class Shell implements Discovery {
       const record = this.state.registry.get(peerId)
       return record?.root === this.self.id ? targetOf(record) : undefined
     })
+    options.rpc.nameCallers((peerId) => this.state.registry.get(peerId)?.name)
     options.rpc.onViolation((peerId, error) => this.report({ type: 'breach', peerId, why: error.message }))
     this.#unregister = makeCurrent(this)
   }

@@ -16,6 +16,7 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { trackCall } from '../../node/scopes/open-work.ts'
 import { listing } from '../../rpc/streams/watcher.ts'
 import { Handle, loadClient } from './handle.ts'
+import { durableFunctions } from '../../rpc/functions/intercept.ts'
 
 export interface ExposedKind {
   /** A copy, which the caller may extend. */
@@ -34,7 +35,9 @@ export function checkKindName(meta: Kind['meta'], name: string, what: 'kind' | '
 
 /** Declares a kind in this process. @param more further functions for its replicas to serve */
 export function exposeKind(kind: Kind, more: Readonly<Record<string, AnyFunction>> = {}): ExposedKind {
-  const exposed = expose(kind.meta, { ...servedFunctions(kind), ...more }, kind.name)
+  const functions = { ...servedFunctions(kind), ...more }
+  const exposed = expose(kind.meta, functions, kind.name)
+  for (const name of Object.keys(functions)) durableFunctions.add(`${kind.name}#${name}`)
   const module = { ...exposed }
   installKind(kind)
   noteCopy(module, () => {

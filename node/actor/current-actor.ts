@@ -78,6 +78,11 @@ export function currentActor(): Actor {
   return actors.require()
 }
 
+/** The actor that owns a scope, by default the current one. */
+export function actorOf(scope?: CancelScope): Actor | undefined {
+  return actors.of(scope)
+}
+
 /**
  * Sets the current actor. Returns a function that unsets it.
  *

@@ -108,7 +108,7 @@ export function readSetup(
 }
 
 /** @throws InvalidArgument if the function cannot be an actor's set-up */
-export function checkSetupFunction({ id, kind, call }: ExposedFunction, isServed: boolean): void {
+export function checkSetupFunction({ id, kind, call }: Omit<ExposedFunction, 'module'>, isServed: boolean): void {
   if (!isServed) throw notServed(id)
   if (kind === 'stream' || types.isGeneratorFunction(call))
     throw new InvalidArgument(

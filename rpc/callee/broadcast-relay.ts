@@ -16,6 +16,7 @@ import { LENDS_PORTALS, readBorrowedId } from '../access/loan-ids.ts'
 import { noteRefusal, wasRefused } from '../caller/refusals.ts'
 import { checkFunctionId } from '../functions/exposed.ts'
 import { isBuiltin } from '../functions/define-builtin.ts'
+import type { Interceptor } from '../functions/intercept.ts'
 
 /** Recipients per broadcast message to a root. @limit Internal */
 // A larger tree needs several requests.
@@ -38,6 +39,8 @@ export interface RelayedCall {
   readonly args: readonly unknown[]
   /** Timeout per actor in milliseconds, or 0 to rely on the scope's deadline. */
   readonly timeoutMs: number
+  /** Those of the actor that broadcasts. A root that relays applies none. */
+  readonly interceptors?: readonly Interceptor[] | undefined
 }
 
 export interface BroadcastRelayOptions {

@@ -39,6 +39,9 @@ import { StreamArrivals } from '../streams/stream-arrivals.ts'
 import { LatestCalls } from './time-slice.ts'
 import type { Wire } from '../wire/wire.ts'
 import { debugHooks } from '../debug-hooks.ts'
+import { readBorrowedId } from '../access/loan-ids.ts'
+import { type InterceptedCall, interceptorsFor } from '../functions/intercept.ts'
+import { interceptServed } from './intercept-served.ts'
 
 /** Lanes, the channels that carry calls, from one peer. One more closes the oldest. @limit Connections */
 // A peer needs more than one only while it reconnects.
@@ -73,6 +76,8 @@ export interface CalleeOptions {
 /** Serves calls. Each runs as a task in its own scope, which is cancelled if the caller cancels or disconnects. */
 export class Callee {
   readonly builtins: Builtins
+  /** The actor's scope. */
+  readonly scope: CancelScope
   readonly #options: CalleeOptions
   readonly #allowed = new Set<string>()
   readonly #arrivals: StreamArrivals
@@ -86,10 +91,12 @@ export class Callee {
   #silent: Cancelled | undefined
   #refused: Refused | undefined
   #held: PromiseWithResolvers<void> | undefined
+  #nameOf: ((peer: string) => string | undefined) | undefined
 
   constructor(options: CalleeOptions) {
     this.#options = options
     this.builtins = options.builtins
+    this.scope = options.scope
     this.#arrivals = new StreamArrivals((peer) => options.violations.streamRefused(peer), options.isAlive)
     this.#dispatcher = {
       self: options.self,
@@ -117,6 +124,11 @@ export class Callee {
   /** Adds a namespace to the allow-list: nothing else can be called, whatever was imported. */
   allow(namespace: string): void {
     this.#allowed.add(namespace)
+  }
+
+  /** Lets interceptors see the names of callers. */
+  nameCallers(nameOf: (peer: string) => string | undefined): void {
+    this.#nameOf = nameOf
   }
 
   /** From now on, the guard decides on every request. */
@@ -306,7 +318,7 @@ export class Callee {
 
   /** Looks up a function on the allow-list. */
   #exposed(functionId: string): ExposedFunction | undefined {
-    const exposed = exposedAs(functionId)
+    const exposed = exposedAs(functionId, this.scope)
     return exposed !== undefined && this.#allowed.has(exposed.namespace) ? exposed : undefined
   }
 
@@ -324,18 +336,33 @@ export class Callee {
     if (exposed === undefined) {
       const lent = findLent(functionId, kind, peer)
       if (lent === undefined) throw this.#notExposedError(functionId, peer)
-      return lent
+      return this.#intercepted(lent, readBorrowedId(functionId)!.functionId, kind, peer)
     }
     if (this.#refused !== undefined && !isBuiltin(functionId) && (this.#refused === 'all' || !this.isSameTree(peer)))
       throw this.#drainingError(functionId)
     if ((kind === 'stream') === (exposed.kind === 'stream')) {
       const wrapped = debugHooks?.wrap(exposed) ?? exposed
-      return this.#held === undefined || isBuiltin(functionId) ? wrapped : heldUntil(this.#held.promise, wrapped)
+      if (this.#held === undefined || isBuiltin(functionId)) return this.#intercepted(wrapped, functionId, kind, peer)
+      return this.#afterHold(this.#held.promise, wrapped, kind, peer)
     }
     this.#options.stats.callsRefused += 1
     if (kind === 'stream')
       throw new InvalidArgument(`${exposed.id} is not an async function*: call it as a function, not as a stream`)
     throw new InvalidArgument(`${exposed.id} is a stream: call it as one, with portal.run or portal.stream`)
+  }
+
+  /** A held call also passes the interceptors that are added while it waits, as by the actor's set-up. */
+  #afterHold(released: Promise<void>, exposed: ExposedFunction, kind: CallKind, peer: string): ExposedFunction {
+    const call = (...args: unknown[]): unknown => this.#intercepted(exposed, exposed.id, kind, peer).call(...args)
+    return heldUntil(released, { ...exposed, call })
+  }
+
+  #intercepted(exposed: ExposedFunction, functionId: string, kind: CallKind, id: string): ExposedFunction {
+    const interceptors = interceptorsFor('serve', functionId, this.scope)
+    // A gateway only forwards the calls of guests.
+    if (interceptors === undefined || this.#options.guests !== undefined) return exposed
+    const peer = { name: this.#nameOf?.(id), id }
+    return interceptServed(interceptors, exposed, { functionId, kind: kind as InterceptedCall['kind'], peer })
   }
 
   #drainingError(functionId: string): GreenroomError {

@@ -43,6 +43,7 @@ import { TransientMap } from '../../node/async/transient-map.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { because } from '../../node/history/causes.ts'
+import { readMeta } from '../wire/call-meta.ts'
 
 /** Calls that an actor runs for one peer at a time. More throw. @limit Calls */
 // A peer of this version queues calls itself before it reaches this.
@@ -172,7 +173,7 @@ export class ServedLane {
     return true
   }
 
-  #onCall({ fields, fieldBytes, heapBytes, refusal }: CallFrame): void {
+  #onCall({ fields, fieldBytes, heapBytes, refusal: ofArguments }: CallFrame): void {
     const sent = parseRequest(fields) as CallRequest
     const userCall = sent.kind === 'relay' ? undefined : this.#userCallOf(sent.functionId)
     const borrower = sent.kind === 'relay' ? undefined : this.#borrowerOf(userCall?.functionId ?? sent.functionId)
@@ -182,6 +183,7 @@ export class ServedLane {
     const what = request.kind === 'relay' ? `a relay of ${request.functionId}` : request.functionId
     const task = this.#begin(request.id, what, request.timeoutMs, request.kind, request.trace)
     task.user = userCall?.user
+    const refusal = ofArguments ?? this.#takeMeta(task, request.meta)
     // A call keeps its fields while it waits for its streams, even a refused one.
     const { free } = this.#dispatcher.budget
     if (fieldBytes > Math.max(free, SMALL_VALUE_BYTES))
@@ -193,6 +195,16 @@ export class ServedLane {
     else if (request.kind !== 'value' || request.streams.length > 0 || request.args === null)
       void this.#performStreaming(task, request, refusal)
     else this.#perform(task, request.args)
+  }
+
+  /** Ignores a guest's `meta`. Returns the error with which to refuse the call, if it is invalid. */
+  #takeMeta(task: Task, meta: unknown): unknown {
+    try {
+      if (meta !== undefined && this.#dispatcher.guests === undefined) task.meta = readMeta(meta)
+      return undefined
+    } catch (error) {
+      return error
+    }
   }
 
   #accountOf(task: Task): HeapAccount {

@@ -8,6 +8,7 @@ import type { CallCounter, BatchTime } from '../stats/stats.ts'
 import type { HeapAccount } from '../codec/heap-budget.ts'
 import type { Need } from '../access/needs.ts'
 import { postpone } from '../../node/scopes/holds.ts'
+import type { MetaEntries } from '../wire/call-meta.ts'
 
 /** An incoming call, and the cancel scope that it runs in. */
 export class Task extends CancelScope {
@@ -18,6 +19,8 @@ export class Task extends CancelScope {
   readonly span: TraceSpan | undefined
   /** The user for whom the peer has called. */
   user: string | undefined
+  /** From the caller's interceptors. */
+  meta: MetaEntries | undefined
   /** The key of the entity that is called, for trees. */
   key: string | undefined
   /** `counter` and `began` are unset for built-ins. */

@@ -5,6 +5,7 @@ import { onAbort } from '../../node/scopes/on-abort.ts'
 import { Cancelled, DeadlineExceeded } from '../../node/errors/errors.ts'
 import { isBuiltin } from '../functions/define-builtin.ts'
 import { HoldableTimer } from '../../node/scopes/holds.ts'
+import type { MetaEntries } from '../wire/call-meta.ts'
 
 /** Limits that apply to a call in addition to its scope. */
 export interface CallLimits {
@@ -26,6 +27,8 @@ export class CallScope extends CancelScope {
   isUsers = false
   /** The key of the entity that is called, for trees. */
   key: string | undefined
+  /** Sent with the requests that are made in this very scope. */
+  meta: MetaEntries | undefined
   readonly #unlink: (() => void)[] = []
   #translated: { reason: Cancelled; error: unknown } | undefined
 

@@ -34,6 +34,9 @@ import type { Target } from './target.ts'
 import { libp2pWire, memoryWires, type Wire, type WireOwners } from '../wire/wire.ts'
 import { debugHooks } from '../debug-hooks.ts'
 import type { Builtins } from '../functions/builtins.ts'
+import { type Interceptor, interceptorsFor } from '../functions/intercept.ts'
+import { CallScope } from './call-scope.ts'
+import { interceptSent } from './intercept-sent.ts'
 
 /** Attempts to open a stream when connections close during negotiation. */
 const MAX_OPENING_ATTEMPTS = 3
@@ -106,6 +109,16 @@ export class Caller {
     return this.#callee.builtins
   }
 
+  /** The `send` interceptors for a call that is made in a scope. Undefined if there are none. */
+  interceptorsFor(functionId: string, scope: CancelScope): Interceptor[] | undefined {
+    // A guest's link to its gateway serves nothing, and its scope belongs to no actor.
+    const interceptors = interceptorsFor('send', functionId, this.canLend ? this.#callee.scope : scope)
+    if (interceptors === undefined) return undefined
+    // A gateway calls entities without having their code, so only the scope identifies those requests.
+    const isForEntity = scope instanceof CallScope && (scope.key !== undefined || !scope.isUsers)
+    return isForEntity ? undefined : interceptors
+  }
+
   /** The function id to send. A guest adds the actor to it, because its one lane leads to a gateway. */
   wireId(_target: Target, functionId: string): string {
     return functionId
@@ -147,11 +160,14 @@ export class Caller {
   }
 
   /** Calls one target of a broadcast, with a limit on concurrent dials. */
-  async callThrottled(target: Target, { functionId, args, timeoutMs }: RelayedCall): Promise<unknown> {
-    return await failAfterUnlessZero(timeoutMs, async () => {
-      const scope = currentScope()
+  async callThrottled(target: Target, { functionId, args, timeoutMs, interceptors }: RelayedCall): Promise<unknown> {
+    const send = async (scope: CancelScope): Promise<unknown> => {
       await this.#laneThrottled(target, scope)
       return await this.call(target, functionId, args, scope)
+    }
+    return await failAfterUnlessZero(timeoutMs, async () => {
+      if (interceptors === undefined) return await send(currentScope())
+      return await interceptSent({ interceptors, functionId, kind: 'value', args, peer: target }, currentScope(), send)
     })
   }
 

@@ -44,9 +44,10 @@ import type { ContextFunction, Invoked, RunResult } from './call-types.ts'
 import type { Caller } from './caller.ts'
 import type { Target } from './target.ts'
 import type { ChannelEvents } from '../streams/channel.ts'
-import { type AnyFunction, checkFunctionId, exposedFunction, type KnownFunction } from '../functions/exposed.ts'
+import { type AnyFunction, checkFunctionId, exposedFunction, type CalledFunction } from '../functions/exposed.ts'
 import { openCall, type OpenedCall } from './open-call.ts'
-import { PendingCall } from './pending-call.ts'
+import type { Lane } from './lane.ts'
+import { awaitOutcome, PendingCall } from './pending-call.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
 import { type OpenedContext, openRemoteContext, type RemoteContext } from './remote-context.ts'
 import { UNSENDABLE } from '../codec/unsupported-values.ts'
@@ -55,6 +56,7 @@ import { copyArguments, transferableArguments } from './request.ts'
 import { retrying } from './retry.ts'
 import { isStream } from '../streams/stream-sources.ts'
 import { debugHooks } from '../debug-hooks.ts'
+import { interceptOpening, interceptSent, type SentCall } from './intercept-sent.ts'
 
 /**
  * How long `cancelActor()` waits for an acknowledgement. It then throws, and asks the parent to stop the actor.
@@ -175,8 +177,9 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     assertNoRetry(this.#options, 'a stream')
     const sentId = this.#authorise(functionId, args)
     const scope = this.#open(functionId)
+    const opener = this.#openerFor(functionId, 'stream', args)
     const open = (events?: ChannelEvents): Promise<OpenedCall> =>
-      openCall(this.#caller, this.#target, this.#caller.wireId(this.#target, sentId), args, 'stream', scope, events)
+      opener(this.#caller, this.#target, this.#caller.wireId(this.#target, sentId), args, 'stream', scope, events)
     const opened =
       tracing === undefined || isBuiltin(functionId)
         ? open()
@@ -224,8 +227,10 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   async #openContext(id: string, sentId: string, args: readonly unknown[], scope: CallScope): Promise<RemoteContext> {
     const end = this.#calls.track(scope)
     try {
+      const opener = this.#openerFor(id, 'context', args)
+      const wireId = this.#caller.wireId(this.#target, sentId)
       const open = async (): Promise<OpenedContext> =>
-        await openRemoteContext(this.#caller, this.#target, this.#caller.wireId(this.#target, sentId), args, scope)
+        await openRemoteContext(this.#caller, this.#target, wireId, args, scope, opener)
       const { context, ended } = await scope.translate(
         tracing === undefined ? open() : openContextInSpan(this.#span(tracing, id, 'context'), scope, open),
         false,
@@ -438,10 +443,10 @@ export class Portal<Result = unknown> implements AsyncDisposable {
         noteInterrupted(scope.reason, this.#calling(functionId))
         return scope.checkpoint()
       }
-      const stepwise = hasStreamOrPortal(args) || this.#restriction !== undefined || this.#options.retry !== undefined
-      const lane = stepwise ? undefined : this.#caller.laneNow(this.#target)
+      const intercepted = this.#intercepted(functionId, 'value', args, scope)
+      const lane = intercepted === undefined ? this.#laneNow(args) : undefined
       const work = isListed ? scope.work : undefined
-      if (lane === undefined) return this.#callInSteps(functionId, args, work)
+      if (lane === undefined) return this.#callInSteps(functionId, args, work, intercepted)
       const values = transferableArguments(args)
       const call = new PendingCall(this.#caller.wireId(this.#target, functionId), values, 'value', scope)
       if (tracing !== undefined && !isBuiltin(functionId)) {
@@ -459,6 +464,31 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     } catch (error) {
       return Promise.reject(error)
     }
+  }
+
+  /** The lane for a call that can be sent in one step. */
+  #laneNow(args: readonly unknown[]): Lane | undefined {
+    const stepwise = hasStreamOrPortal(args) || this.#restriction !== undefined || this.#options.retry !== undefined
+    return stepwise ? undefined : this.#caller.laneNow(this.#target)
+  }
+
+  /** Undefined unless the call passes an interceptor. */
+  #intercepted(
+    functionId: string,
+    kind: SentCall['kind'],
+    args: readonly unknown[],
+    scope: CancelScope,
+  ): SentCall | undefined {
+    const interceptors = this.#caller.interceptorsFor(functionId, scope)
+    return interceptors && { interceptors, functionId, kind, args, peer: this }
+  }
+
+  /** Returns `openCall`, inside the call's interceptors if it has any. */
+  #openerFor(functionId: string, kind: SentCall['kind'], args: readonly unknown[]): typeof openCall {
+    const intercepted = this.#intercepted(functionId, kind, args, currentScope())
+    if (intercepted === undefined) return openCall
+    return (caller, target, wireId, _args, _kind, scope, events) =>
+      interceptOpening(intercepted, scope, (request) => openCall(caller, target, wireId, args, kind, request, events))
   }
 
   #require(need: Need): void {
@@ -480,23 +510,44 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     return callSpan(by, functionId, kind, this.#caller.self, this.#target)
   }
 
-  #callInSteps(functionId: string, args: readonly unknown[], work: WorkList | undefined): Promise<unknown> {
-    const perform = (): Promise<unknown> => this.#performInSteps(functionId, args)
+  #callInSteps(
+    functionId: string,
+    args: readonly unknown[],
+    work: WorkList | undefined,
+    intercepted: SentCall | undefined,
+  ): Promise<unknown> {
+    const perform = (): Promise<unknown> => this.#performInSteps(functionId, args, intercepted)
     const span = tracing === undefined || isBuiltin(functionId) ? undefined : this.#span(tracing, functionId, 'value')
     const outcome = trackCall(work, this.#calling(functionId), span === undefined ? perform() : traced(span, perform))
     return dependOn(outcome, args.filter(isStream))
   }
 
-  /** The slow path, for streaming arguments, loans, retries and actors that may be restarting. */
-  async #performInSteps(functionId: string, args: readonly unknown[]): Promise<unknown> {
+  /** The slow path, for streaming arguments, loans, retries, interceptors and actors that may be restarting. */
+  async #performInSteps(
+    functionId: string,
+    args: readonly unknown[],
+    intercepted: SentCall | undefined,
+  ): Promise<unknown> {
     if (args.some(isStream)) assertNoRetry(this.#options, 'a call whose arguments stream')
     const sentId = this.#authorise(functionId, args)
     const scope = this.#open(functionId)
     try {
-      return await this.#track(scope.translate(this.#attempt(sentId, args, scope)))
+      const outcome =
+        intercepted === undefined
+          ? this.#attempt(sentId, args, scope)
+          : interceptSent(intercepted, scope, (request) => this.#sendIntercepted(sentId, args, request))
+      return await this.#track(scope.translate(outcome))
     } catch (error) {
       throw atCallSite(error)
     }
+  }
+
+  /** Sends at once where the hot path would, so that an interceptor changes neither the order nor the values of calls. */
+  async #sendIntercepted(functionId: string, args: readonly unknown[], scope: CancelScope): Promise<unknown> {
+    const lane = this.#laneNow(args)
+    if (lane === undefined) return await this.#attempt(functionId, args, scope)
+    const call = await lane.start(this.#caller.wireId(this.#target, functionId), args, 'value', scope)
+    return await awaitOutcome(call, scope)
   }
 
   async #attempt(functionId: string, args: readonly unknown[], scope: CancelScope): Promise<unknown> {
@@ -554,7 +605,7 @@ function unknownFunction(name: string, functionId: string, known: readonly Funct
  * A plain function that returns an async iterator has the same type as an `async function*`, so such a loop compiles.
  * It then throws the call's error. The wrapper is skipped once the function has returned a value.
  */
-function withIterationError(exposed: KnownFunction, outcome: Promise<unknown>): Promise<unknown> {
+function withIterationError(exposed: CalledFunction, outcome: Promise<unknown>): Promise<unknown> {
   const answer = outcome.then((value) => {
     exposed.returnsValues = true
     return value

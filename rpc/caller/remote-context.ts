@@ -61,8 +61,9 @@ export async function openRemoteContext(
   functionId: string,
   args: readonly unknown[],
   scope: CallScope,
+  open: typeof openCall = openCall,
 ): Promise<OpenedContext> {
-  const holding = startContext(caller, target, functionId, args, scope).then(({ started, call }) => ({
+  const holding = startContext(caller, target, functionId, args, scope, open).then(({ started, call }) => ({
     started,
     call,
     held: new HeldContext(call, usage),
@@ -106,6 +107,7 @@ async function startContext(
   functionId: string,
   args: readonly unknown[],
   scope: CallScope,
+  open: typeof openCall,
 ): Promise<{ readonly started: unknown; readonly call: StartedCall }> {
   const started = Promise.withResolvers<unknown>()
   // Awaited later, or never if the call fails to start.
@@ -114,7 +116,7 @@ async function startContext(
   const cut = new Cancelled('the caller', 'the context was cut')
   let running: RunningCall | undefined
   let cause: Error | undefined
-  const { call, channel } = await openCall(caller, target, functionId, args, 'context', scope, {
+  const { call, channel } = await open(caller, target, functionId, args, 'context', scope, {
     onStarted: (value) => started.resolve(value),
     onEnd: over.resolve,
     onClose: (error) => {

@@ -9,6 +9,7 @@ import type { PendingCall } from './pending-call.ts'
 import { CALL, CANCEL } from '../wire/protocol.ts'
 import { isPlain, MAX_VALUE_DEPTH, transferable } from '../codec/transferable.ts'
 import type { ValueGraph } from '../codec/encode-graph.ts'
+import { CallScope } from './call-scope.ts'
 
 /** Prepares arguments for encoding. @throws InvalidArgument with the path to a value that cannot be sent */
 export function transferableArguments(args: readonly unknown[]): readonly unknown[] | ValueGraph {
@@ -32,6 +33,7 @@ export function copyArguments(args: readonly unknown[]): unknown[] {
 export function sendRequest(frames: FrameStream, id: number, call: PendingCall): Uint8Array | undefined {
   const { functionId, args, kind, streams, trace } = call
   const sentId = withUser(functionId, call.scope)
+  const meta = call.scope instanceof CallScope ? call.scope.meta : undefined
   const { deadline } = call
   const timeoutMs = remaining(deadline)
   if (timeoutMs > 0) call.noteDeadline(deadline)
@@ -39,14 +41,14 @@ export function sendRequest(frames: FrameStream, id: number, call: PendingCall):
   const encoded = encodeAhead(args, limit)
   if (!isLarge(encoded, limit)) {
     try {
-      sendCall(frames, id, sentId, encoded, timeoutMs, kind!, streams, limit, trace)
+      sendCall(frames, id, sentId, encoded, timeoutMs, kind!, streams, limit, trace, meta)
       return undefined
     } catch (error) {
       if (!isTooLargeForLane(error)) throw error
     }
   }
   const large = encodeArguments(isLarge(encoded, limit) ? encoded : args, functionId)
-  const rest = trace === undefined ? [] : [trace]
+  const rest = meta !== undefined ? [trace, meta] : trace === undefined ? [] : [trace]
   frames.send([CALL, id, sentId, null, timeoutMs, kind, streams ?? [], ...rest])
   return large
 }

@@ -6,6 +6,8 @@ import type { StandardSchema } from './standard-schema.ts'
 import { packagePath } from './package-path.ts'
 import { correctMainFlag } from '../../node/system/node-compat.ts'
 import { showGiven } from '../../node/input/read-options.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { PerActor } from '../../node/scopes/per-actor.ts'
 
 /** A function that `expose` accepts. */
 // Parameters of a function type are contravariant: only `never[]` or `any[]` accept every function.
@@ -24,10 +26,16 @@ export interface ExposedFunction {
   readonly call: AnyFunction
 }
 
-/** A function that was passed to {@link expose} in this process. */
-export interface KnownFunction extends ExposedFunction {
+/** A function that this process can call: an exposed one, or a result of `named`, which has no module. */
+export interface CalledFunction extends Omit<ExposedFunction, 'module'> {
+  readonly module?: ExposedModule
   /** True once the function is known to return a value and not an async iterator. */
   returnsValues: boolean
+}
+
+/** A function that was passed to {@link expose} in this process. */
+interface KnownFunction extends CalledFunction {
+  readonly module: ExposedModule
   /** The function itself. `call` checks its arguments first, if it declares them. */
   readonly declared: AnyFunction
   /** The `import.meta` that it was exposed with: each copy of a module has its own. */
@@ -91,9 +99,14 @@ export const BUILTIN_NAMESPACE = 'greenroom'
 export const MAX_FUNCTION_ID = 512
 
 const AsyncGeneratorFunction = async function* () {}.constructor
-const byFunction = new WeakMap<AnyFunction, KnownFunction>()
+const byFunction = new WeakMap<AnyFunction, CalledFunction>()
 const byId = new Map<string, ExposedFunction>()
 const byNamespace = new Map<string, { module: ExposedModule; functions: Map<string, KnownFunction> }>()
+const byModule = new WeakMap<object, readonly KnownFunction[]>()
+/** The ids that were exposed for several objects. Each actor serves its own instance of those. */
+const idsWithInstances = new Set<string>()
+/** By id, the functions in an actor's `modules`, or those that it has exposed since. */
+const ownInstances = new PerActor<Map<string, ExposedFunction>>()
 
 /**
  * Makes functions of this module callable by other actors, as `namespace#name`.
@@ -104,6 +117,9 @@ const byNamespace = new Map<string, { module: ExposedModule; functions: Map<stri
  *
  * A bound `async function*` streams too. Wrap a decorated one:
  * `async function* (...args) { yield* decorated(...args) }`.
+ *
+ * A root can serve the methods of an object, as in `{ charge: billing.charge.bind(billing) }`. They may be exposed again
+ * for another object. An actor serves the object in its `modules`, until it exposes another one itself.
  *
  * If you pass the same iterator to two calls, or as two arguments, each item goes to only one of them. If the iterator
  * throws, every call receives the error. The iterator is closed when the last call ends.
@@ -152,14 +168,16 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
   const entries = new Map<string, KnownFunction>()
   for (const [name, call] of Object.entries(functions)) {
     if (typeof call !== 'function') throw new InvalidArgument(`'${name}' exposed by ${url} is not a function`)
+    if (byFunction.has(call) && byFunction.get(call)!.module === undefined)
+      throw new InvalidArgument(`'${name}' exposed by ${url} is a result of named(): expose a function that calls it`)
     if (name === '' || name.includes('#'))
       throw new InvalidArgument(`'${name}' exposed by ${url} is empty or has a '#' in it`)
     const id = `${namespace}#${name}`
     if (id.length > MAX_FUNCTION_ID)
       throw new InvalidArgument(`'${id.slice(0, 64)}…' has more than ${MAX_FUNCTION_ID} characters`)
     const former = exposed.get(name)
-    // Only another copy of the module may use a name again.
-    if (former !== undefined && former.meta === meta && former.declared !== call)
+    // Only another copy of the module, or another instance of the function, may use a name again.
+    if (former !== undefined && former.meta === meta && former.declared.name !== call.name)
       throw new InvalidArgument(
         `${id} is exposed as both ${nameOf(former.declared)} and ${nameOf(call)}: give one of them another name`,
       )
@@ -171,6 +189,7 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
   }
   byNamespace.set(namespace, { module, functions: exposed })
   for (const entry of entries.values()) byFunction.set(entry.declared, entry)
+  byModule.set(module, [...entries.values()])
   noteCopy(module, () => install(module, entries))
   install(module, entries)
   return module
@@ -182,19 +201,36 @@ function install({ namespace, url }: ExposedModule, entries: ReadonlyMap<string,
   let hasReplaced = false
   for (const [name, entry] of entries) {
     const former = functions.get(name)
-    if (former !== undefined && keepsServedCopy(namespace)) continue
-    if (former !== undefined && former.declared !== entry.declared) hasReplaced = true
+    if (former !== undefined && former.meta !== entry.meta && keepsServedCopy(namespace)) continue
+    if (former !== undefined && former.declared !== entry.declared) {
+      hasReplaced ||= former.meta !== entry.meta
+      // CommonJS has no `import.meta`, and passes a new object each time.
+      if (former.meta === entry.meta || entry.declared.name.startsWith('bound ')) idsWithInstances.add(entry.id)
+      else idsWithInstances.delete(entry.id)
+    }
+    ownInstances.current?.set(entry.id, entry)
     functions.set(name, entry)
     byId.set(entry.id, entry)
   }
   if (hasReplaced) logReplacement(namespace, url)
 }
 
+/** Makes a scope's actor serve the instances in these modules, until the returned function is called. */
+export function serveInstances(modules: readonly object[], scope: CancelScope): () => void {
+  const entries = modules.flatMap((module) => byModule.get(module) ?? [])
+  return ownInstances.set(new Map(entries.map((entry) => [entry.id, entry])), scope)
+}
+
+/** Lets calls take `stub` for the function with this id. */
+export function noteNamed(stub: AnyFunction, id: string, kind: FunctionKind): void {
+  byFunction.set(stub, { id, kind, namespace: id.split('#')[0]!, call: stub, returnsValues: false })
+}
+
 /**
  * @throws NotExposed if the function was not exposed in this process
  * @throws InvalidArgument if `call` is not a function
  */
-export function exposedFunction(call: AnyFunction): KnownFunction {
+export function exposedFunction(call: AnyFunction): CalledFunction {
   if (typeof call !== 'function') throw new InvalidArgument(`a call takes the function itself, got ${showGiven(call)}`)
   const entry = byFunction.get(call)
   if (entry !== undefined) return entry
@@ -213,9 +249,10 @@ export function checkModules(modules: unknown): void {
     )
 }
 
-/** Looks up a function of this process by `namespace#name`. */
-export function exposedAs(id: string): ExposedFunction | undefined {
-  return byId.get(id)
+/** Looks up a function of this process by `namespace#name`, for a scope's actor. The default is the current scope. */
+export function exposedAs(id: string, scope?: CancelScope): ExposedFunction | undefined {
+  const hasInstances = idsWithInstances.size > 0 && idsWithInstances.has(id)
+  return (hasInstances ? ownInstances.of(scope)?.get(id) : undefined) ?? byId.get(id)
 }
 
 /** The functions of a namespace by name, if a module of this process exposes it. */
@@ -242,7 +279,7 @@ export function exportedNamespaces(exports: object): string[] {
 }
 
 function namespaceOf(value: unknown): string | undefined {
-  if (typeof value === 'function') return byFunction.get(value as AnyFunction)?.namespace
+  if (typeof value === 'function') return byFunction.get(value as AnyFunction)?.module?.namespace
   if (typeof value !== 'object' || value === null || types.isProxy(value)) return undefined
   // An entity kind is a copy of its module. Other exports may have getters that throw.
   const field = (name: string): unknown => Object.getOwnPropertyDescriptor(value, name)?.value

@@ -12,6 +12,7 @@ import {
 import { encodeInPlace, MAX_SHARED_BYTES } from '../codec/codec.ts'
 import { isPlain } from '../codec/transferable.ts'
 import { Encoded } from '../codec/value-writer.ts'
+import type { MetaEntries } from './call-meta.ts'
 
 // Fast path for the most common lane frames: calls and results with primitive values. It needs no intermediate arrays
 // or objects. Other frames go through the codec and the parsers in protocol.ts, with the same meaning.
@@ -46,10 +47,13 @@ export function sendCall(
   streams?: readonly StreamArgument[],
   limit?: number,
   trace?: string,
+  meta?: MetaEntries,
 ): number {
   const writer = frames.begin()
   try {
-    writer.array(trace === undefined ? (streams === undefined ? 6 : 7) : 8)
+    const hasTraceField = trace !== undefined || meta !== undefined
+    if (hasTraceField) writer.array(meta === undefined ? 8 : 9)
+    else writer.array(streams === undefined ? 6 : 7)
     writer.value(CALL)
     writer.value(id)
     writer.value(functionId)
@@ -57,8 +61,9 @@ export function sendCall(
     writer.value(timeoutMs)
     writer.value(kind)
     if (streams !== undefined) writer.value(streams)
-    else if (trace !== undefined) writer.array(0)
-    if (trace !== undefined) writer.value(trace)
+    else if (hasTraceField) writer.array(0)
+    if (hasTraceField) writer.value(trace)
+    if (meta !== undefined) writer.value(meta)
   } catch (error) {
     writer.undo()
     throw error

@@ -78,6 +78,8 @@ export interface CallRequest {
   readonly streams: readonly StreamArgument[]
   /** The caller's trace context, not yet validated. */
   readonly trace?: unknown
+  /** From the caller's interceptors, not yet validated. */
+  readonly meta?: unknown
 }
 
 /** One exposed function, as `portal.describe()` lists it. */
@@ -135,7 +137,7 @@ export const MAX_REASON_CHARS = 4_096
 
 /** @throws ProtocolError if the frame is not a valid lane request */
 export function parseRequest(frame: unknown): LaneRequest {
-  const [type, id, a, b, c, d, e, f] = fields(frame)
+  const [type, id, a, b, c, d, e, f, g] = fields(frame)
   if (!isCount(id)) throw new ProtocolError('a lane frame has no request id')
   switch (type) {
     case CALL: {
@@ -143,7 +145,7 @@ export function parseRequest(frame: unknown): LaneRequest {
       if (typeof a !== 'string' || (b !== null && !Array.isArray(b)) || !isCount(c) || kind === undefined)
         throw new ProtocolError('a CALL frame has the wrong shape')
       const streams = e === undefined ? NO_STREAMS : streamArguments(e, b?.length ?? Number.MAX_SAFE_INTEGER)
-      return { type, id, functionId: a, args: b, timeoutMs: c, kind, streams, trace: f }
+      return { type, id, functionId: a, args: b, timeoutMs: c, kind, streams, trace: f, meta: g }
     }
     case CANCEL:
       if (id === 0 && isCount(d) && isCount(e)) return { type: EXTEND, id: d, timeoutMs: e }

@@ -1,0 +1,104 @@
+import { type Actor, actorOf, currentActor } from '../../node/actor/current-actor.ts'
+import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { readOptions } from '../../node/input/read-options.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { openTestMeshes } from '../../node/scopes/per-actor.ts'
+import { isBuiltin } from './define-builtin.ts'
+
+/** Results of `intercept` that one actor has not disposed. One more throws. @limit Calls */
+const MAX_INTERCEPTORS = 64
+
+/**
+ * Values that travel with one call: up to 32 strings, numbers, booleans or nulls, with 8 KiB of keys and strings. An
+ * entry that is `undefined` is not sent.
+ */
+export interface CallMeta {
+  // No other type takes the result of a storage's `getStore()`, and also fits its `run()`.
+  // oxlint-disable-next-line typescript/no-explicit-any
+  [key: string]: any
+}
+
+/** A call, as an interceptor sees it. */
+export interface InterceptedCall {
+  /** `namespace#name`. */
+  readonly functionId: string
+  readonly kind: 'value' | 'stream' | 'context'
+  /** The caller's arguments, before any schema has checked them. */
+  readonly args: readonly unknown[]
+  /** The other actor. A caller has no name if it is not in this actor's registry, such as the command. */
+  readonly peer: { readonly id: string; readonly name: string | undefined }
+  /** `send` fills it before `next()`, and `serve` reads it. */
+  readonly meta: CallMeta
+}
+
+/** Wraps one call. `next()` continues the call, and settles when the function, stream or context has ended. */
+export type Interceptor = <Result>(call: InterceptedCall, next: () => Promise<Result>) => Promise<Result | void>
+
+/** Options for `intercept`. Give at least one. */
+export interface InterceptOptions {
+  /** Wraps each call that this actor makes. Default: none. */
+  readonly send?: Interceptor | undefined
+  /** Wraps each call that this actor serves. Default: none. */
+  readonly serve?: Interceptor | undefined
+}
+
+/** The ids of the functions that entities and workflows expose. They carry a protocol, and pass no interceptor. */
+export const durableFunctions: Set<string> = new Set()
+
+const byActor = new WeakMap<Actor, Set<InterceptOptions>>()
+/** Those that were added before this process had an actor. */
+const early = new Set<InterceptOptions>()
+/** Spares the calls of other programs a look-up. */
+let isUsed = false
+
+/**
+ * Wraps the calls that this actor sends and serves, until the result is disposed or the actor ends. Before `run` or
+ * `joinMesh`, it applies to the next actor of this process, from its first call on.
+ *
+ * An interceptor calls `next()` once, or throws to refuse the call. It cannot replace the result, or hide an error. The
+ * first one that was added is the outermost. Built-in calls, entities and workflows pass no interceptor.
+ *
+ * @throws InvalidArgument unless `send` or `serve` is a function
+ * @throws LimitExceeded if the actor already has 64
+ * @throws GreenroomError `NO_ACTOR` outside the actors of an open test mesh
+ * @example
+ * ```ts
+ * using logging = intercept({
+ *   serve: (call, next) => next().finally(() => console.log(`served ${call.functionId}`)),
+ * })
+ * ```
+ */
+export function intercept(options: InterceptOptions): Disposable {
+  const { send, serve } = readOptions('intercept', options, { send: option.callback, serve: option.callback })
+  if (send === undefined && serve === undefined)
+    throw new InvalidArgument('intercept needs send or serve, as in { serve: (call, next) => next() }')
+  const actor = openTestMeshes.size > 0 ? currentActor() : actorOf()
+  const all = actor === undefined ? early : (byActor.get(actor) ?? new Set())
+  if (all.size >= MAX_INTERCEPTORS)
+    throw new LimitExceeded('MAX_INTERCEPTORS', `this actor has ${all.size} interceptors: add each once, at start-up`)
+  if (actor !== undefined) byActor.set(actor, all)
+  const added = { send: send?.bind(options), serve: serve?.bind(options) }
+  all.add(added)
+  isUsed = true
+  return { [Symbol.dispose]: () => void all.delete(added) }
+}
+
+/** Drops the interceptors that were added before the actor that now ends. A failed start keeps them for the next. */
+export function dropEarlyInterceptors(): void {
+  early.clear()
+}
+
+/** The interceptors for a call in a scope's actor, outermost first. Undefined if there are none. */
+export function interceptorsFor(
+  side: keyof InterceptOptions,
+  functionId: string,
+  scope: CancelScope,
+): Interceptor[] | undefined {
+  if (!isUsed) return undefined
+  const actor = actorOf(scope)
+  if (actor === undefined || isBuiltin(functionId) || durableFunctions.has(functionId)) return undefined
+  const all = [...early, ...(byActor.get(actor) ?? [])]
+  const found = all.map((added) => added[side]).filter((one) => one !== undefined)
+  return found.length === 0 ? undefined : found
+}

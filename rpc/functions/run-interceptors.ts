@@ -1,0 +1,72 @@
+import { logLostError } from '../../node/actor/lost-errors.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import type { InterceptedCall, Interceptor } from './intercept.ts'
+
+/** Whether an error of `next()` must reach the caller, even if an interceptor throws another. */
+type IsFinal = (error: unknown) => boolean
+
+/** Runs `perform` at most once, inside the interceptors. Settles only after it has. */
+export function runInterceptors(
+  interceptors: readonly Interceptor[],
+  given: InterceptedCall,
+  perform: () => Promise<unknown>,
+  isFinal: IsFinal,
+): Promise<unknown> {
+  // An assignment would have no effect, so it throws.
+  const call = Object.freeze({ ...given, args: Object.freeze([...given.args]) })
+  const runFrom = (index: number): Promise<unknown> =>
+    index === interceptors.length ? perform() : runOne(interceptors[index]!, call, () => runFrom(index + 1), isFinal)
+  return runFrom(0)
+}
+
+async function runOne(
+  interceptor: Interceptor,
+  call: InterceptedCall,
+  proceed: () => Promise<unknown>,
+  isFinal: IsFinal,
+): Promise<unknown> {
+  const misuse = (what: string): Error => new InvalidArgument(`an interceptor of ${call.functionId} ${what}`)
+  let inner: Promise<unknown> | undefined
+  let mayProceed = true
+  const next = (): Promise<unknown> => {
+    if (!mayProceed) return handled(Promise.reject(misuse('called next() twice or too late: call it once')))
+    mayProceed = false
+    inner = handled(proceed())
+    return inner
+  }
+  let returned: unknown
+  try {
+    returned = await interceptor(call, next)
+  } catch (thrown) {
+    throw inner === undefined ? thrown : await chooseError(call, inner, thrown, isFinal)
+  } finally {
+    mayProceed = false
+  }
+  if (inner === undefined) throw misuse('did not call next(): return next(), or throw to refuse the call')
+  const result = await inner
+  if (returned !== undefined && !Object.is(returned, result))
+    throw misuse('cannot replace the result of the call, which has run: return the result of next()')
+  return result
+}
+
+/** Waits for the call of an interceptor that has thrown, and returns the error to pass on. */
+async function chooseError(
+  { functionId }: InterceptedCall,
+  inner: Promise<unknown>,
+  thrown: unknown,
+  isFinal: IsFinal,
+): Promise<unknown> {
+  const [outcome] = await Promise.allSettled([inner])
+  if (outcome.status === 'fulfilled' || outcome.reason === thrown || !isFinal(outcome.reason)) return thrown
+  // Each `break` cancels a stream, so a wrapped cancel is not worth a warning.
+  if (!isAnyCancellationError(outcome.reason))
+    logLostError(`an interceptor of ${functionId} can replace only the function's own error, but threw`, thrown)
+  return outcome.reason
+}
+
+/** An interceptor may leave the promise of `next()` alone. The call's outcome is reported without it. */
+function handled(promise: Promise<unknown>): Promise<unknown> {
+  promise.catch(() => {})
+  return promise
+}

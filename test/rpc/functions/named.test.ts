@@ -1,0 +1,100 @@
+import { expect, expectTypeOf, test } from 'vitest'
+import {
+  broadcast,
+  expose,
+  named,
+  openNursery,
+  openPool,
+  type Portal,
+  type RemoteStream,
+  service,
+} from '../../../index.ts'
+import { openTestMesh } from '../../../testing/index.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { failureOf } from '../../support/failure-of.ts'
+import { Billing, charge, exposeBilling, invoices, probes, till, type wait } from '../fixtures/billing.ts'
+
+expectNothingLeft()
+
+const INVALID = { code: 'INVALID_ARGUMENT' }
+
+test('a named function stands for a bound method in portals, services and broadcasts', async () => {
+  await using mesh = await openTestMesh()
+  const { portal } = await mesh.startActor('billing', { modules: [exposeBilling(new Billing())], groups: ['billing'] })
+  await mesh.act(async () => {
+    expect(await portal.only(charge).run(charge, 10)).toBe('10 EUR')
+    expect(await service('billing').run(charge, 10)).toBe('10 EUR')
+    expect(await broadcast('billing', charge, 10)).toMatchObject([{ value: '10 EUR' }])
+    expect(await Array.fromAsync(portal.run(invoices, 2))).toEqual(['EUR', 'EUR'])
+    expect(await Array.fromAsync(service('billing').run(invoices, 1))).toEqual(['EUR'])
+    await using context = await portal.openContext(till, 1)
+    await context.stream().send(2)
+    context.stream().end()
+    expect(await context.result()).toBe('3 EUR')
+  })
+})
+
+test("a named function can be a pool's task and set-up", async () => {
+  await using mesh = await openTestMesh()
+  const pause = named<typeof wait>('request-probes#wait')
+  const result = mesh.act(() =>
+    openPool({ modules: [probes], size: 1, setup: [pause, 0] }, (pool) => pool.run(pause, 0)),
+  )
+  await expect(result).resolves.toBeUndefined()
+})
+
+test('a named function is refused where its code is needed, and with a wrong id or kind', async () => {
+  await using mesh = await openTestMesh()
+  const { portal } = await mesh.startActor('billing', { modules: [exposeBilling(new Billing())] })
+  const misuses = [
+    () => charge(1),
+    () => named('charge'),
+    () => named('billing#charge', 'context' as never),
+    () => expose(import.meta, { charge }, 'stubs'),
+    () => openNursery((nursery) => nursery.runInActor('once', charge, 1)),
+  ]
+  for (const misuse of misuses) expect(await failureOf(mesh.act<unknown>(misuse))).toMatchObject(INVALID)
+  expect(await failureOf(portal.run(named('billing#invoices')))).toMatchObject({ cause: INVALID })
+  expect(await failureOf(portal.run(named('billing#refund')))).toMatchObject({ cause: { code: 'NOT_EXPOSED' } })
+})
+
+test('each actor of a process serves its own object, until it exposes another', async () => {
+  await using mesh = await openTestMesh()
+  const starts = ['EUR', 'USD'].map((name) => mesh.startActor(name, { modules: [exposeBilling(new Billing(name))] }))
+  const actors = await Promise.all(starts)
+  const chargeAll = () => Promise.all(actors.map(({ portal }) => portal.run(charge, 1)))
+  expect(await chargeAll()).toEqual(['1 EUR', '1 USD'])
+  await actors[0]!.act(() => exposeBilling(new Billing('CHF')))
+  expect(await chargeAll()).toEqual(['1 CHF', '1 USD'])
+})
+
+test('a root serves methods that it exposes after its start, if it has their namespace', async () => {
+  await using mesh = await openTestMesh()
+  const late = await mesh.startActor('late', { modules: [expose(import.meta, {}, 'late-billing')] })
+  const billing = new Billing()
+  await late.act(() => expose(import.meta, { charge: billing.charge.bind(billing) }, 'late-billing'))
+  expect(await late.portal.call('late-billing#charge', 1)).toBe('1 EUR')
+})
+
+test('a wrong type does not compile', () => {
+  expectTypeOf((portal: Portal) => portal.run(charge, 1)).returns.toEqualTypeOf<Promise<string>>()
+  expectTypeOf((portal: Portal) => portal.run(invoices, 1)).returns.toEqualTypeOf<RemoteStream<string>>()
+  expectTypeOf((portal: Portal) => [
+    // @ts-expect-error The amount is a number.
+    portal.run(charge, '1'),
+    // @ts-expect-error The amount is missing.
+    service('billing').run(charge),
+    // @ts-expect-error A broadcast takes no stream.
+    broadcast('billing', invoices, 1),
+    // @ts-expect-error It takes no context.
+    portal.openContext(charge),
+    // @ts-expect-error The total is a number.
+    portal.openContext(till, '1'),
+    // @ts-expect-error A generator needs its kind.
+    named<Billing['invoices']>('billing#invoices'),
+    // @ts-expect-error It is no generator.
+    named<Billing['charge']>('billing#charge', 'stream'),
+    // @ts-expect-error It is no function.
+    named<Billing['log']>('billing#log'),
+  ]).toBeFunction()
+})
