@@ -40,7 +40,7 @@ import { LatestCalls } from './time-slice.ts'
 import type { Wire } from '../wire/wire.ts'
 import { debugHooks } from '../debug-hooks.ts'
 import { readBorrowedId } from '../access/loan-ids.ts'
-import { type InterceptedCall, interceptorsFor } from '../functions/intercept.ts'
+import { type InterceptedCall, interceptorsFor, mayIntercept } from '../functions/intercept.ts'
 import { interceptServed } from './intercept-served.ts'
 
 /** Lanes, the channels that carry calls, from one peer. One more closes the oldest. @limit Connections */
@@ -342,8 +342,9 @@ export class Callee {
       throw this.#drainingError(functionId)
     if ((kind === 'stream') === (exposed.kind === 'stream')) {
       const wrapped = debugHooks?.wrap(exposed) ?? exposed
-      if (this.#held === undefined || isBuiltin(functionId)) return this.#intercepted(wrapped, functionId, kind, peer)
-      return this.#afterHold(this.#held.promise, wrapped, kind, peer)
+      if (this.#held !== undefined && !isBuiltin(functionId))
+        return this.#afterHold(this.#held.promise, wrapped, kind, peer)
+      return mayIntercept ? this.#intercepted(wrapped, functionId, kind, peer) : wrapped
     }
     this.#options.stats.callsRefused += 1
     if (kind === 'stream')

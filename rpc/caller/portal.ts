@@ -57,6 +57,7 @@ import { retrying } from './retry.ts'
 import { isStream } from '../streams/stream-sources.ts'
 import { debugHooks } from '../debug-hooks.ts'
 import { interceptOpening, interceptSent, type SentCall } from './intercept-sent.ts'
+import { mayIntercept } from '../functions/intercept.ts'
 
 /**
  * How long `cancelActor()` waits for an acknowledgement. It then throws, and asks the parent to stop the actor.
@@ -443,7 +444,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
         noteInterrupted(scope.reason, this.#calling(functionId))
         return scope.checkpoint()
       }
-      const intercepted = this.#intercepted(functionId, 'value', args, scope)
+      const intercepted = mayIntercept ? this.#intercepted(functionId, 'value', args, scope) : undefined
       const lane = intercepted === undefined ? this.#laneNow(args) : undefined
       const work = isListed ? scope.work : undefined
       if (lane === undefined) return this.#callInSteps(functionId, args, work, intercepted)

@@ -49,8 +49,8 @@ export const durableFunctions: Set<string> = new Set()
 const byActor = new WeakMap<Actor, Set<InterceptOptions>>()
 /** Those that were added before this process had an actor. */
 const early = new Set<InterceptOptions>()
-/** Spares the calls of other programs a look-up. */
-let isUsed = false
+/** False until this process calls `intercept`. Hot paths check it first. */
+export let mayIntercept = false
 
 /**
  * Wraps the calls that this actor sends and serves, until the result is disposed or the actor ends. Before `run` or
@@ -80,7 +80,7 @@ export function intercept(options: InterceptOptions): Disposable {
   if (actor !== undefined) byActor.set(actor, all)
   const added = { send: send?.bind(options), serve: serve?.bind(options) }
   all.add(added)
-  isUsed = true
+  mayIntercept = true
   return { [Symbol.dispose]: () => void all.delete(added) }
 }
 
@@ -95,7 +95,7 @@ export function interceptorsFor(
   functionId: string,
   scope: CancelScope,
 ): Interceptor[] | undefined {
-  if (!isUsed) return undefined
+  if (!mayIntercept) return undefined
   const actor = actorOf(scope)
   if (actor === undefined || isBuiltin(functionId) || durableFunctions.has(functionId)) return undefined
   const all = [...early, ...(byActor.get(actor) ?? [])]

@@ -1,3 +1,4 @@
+// oxlint-disable promise/no-callback-in-promise -- An interceptor's `next` returns a promise.
 import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, expectTypeOf, test } from 'vitest'
 import {
@@ -96,6 +97,15 @@ describe("a request's id", () => {
 
   test("holds for a pool's tasks that have waited", async () => {
     await mesh.act(() => openPool({ ...PROBED, size: 1 }, (pool) => expectOwnIds(() => pool.run(requestId), 500)))
+  })
+
+  test('holds for the idempotent tasks of a pool on another host', async () => {
+    await mesh.startActor('far', { allowSpawn: true })
+    await mesh.act(() =>
+      openPool({ ...PROBED, on: 'far', size: 1 }, (pool) =>
+        expectOwnIds(() => pool.with({ retry: 'idempotent' }).run(requestId), 50),
+      ),
+    )
   })
 
   test('reaches each recipient of a broadcast, and a root that relays one adds nothing', async () => {
@@ -297,6 +307,14 @@ test('entities and workflows pass no interceptor, but the calls that they make d
     expect(await payouts.get('ada').result()).toEqual([undefined, undefined])
   })
   expect(calls.map(({ functionId }) => functionId)).toEqual(['request-probes#requestId', 'request-probes#requestId'])
+})
+
+test('a call without a grant reaches no interceptor', async () => {
+  const closed = await mesh.startActor('closed', { modules: [probes], grants: 'required' })
+  await closed.act(() => intercept({ serve: refuse }))
+  expect(await failureOf(inRequest('a', () => closed.portal.run(requestId)))).toMatchObject({
+    cause: { name: 'NotGranted' },
+  })
 })
 
 test('invoke passes the serve interceptors', async () => {
