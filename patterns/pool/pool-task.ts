@@ -8,6 +8,7 @@ import { currentTracing } from '../../node/scopes/tracing.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
 import type { Layered } from '../../rpc/caller/call-options.ts'
 import type { StreamAttempt } from '../../rpc/caller/deferred-stream.ts'
+import { interceptorsFor } from '../../rpc/functions/intercept.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import type { PoolTaskOptions } from './pool-types.ts'
 import type { TaskQueue } from './task-queue.ts'
@@ -70,7 +71,7 @@ export class PoolTask extends CancelListener {
 
   /** A batch and a worker's queue use built-in calls, which have no span and pass no `send` interceptor. */
   get needsOwnCall(): boolean {
-    return this.isTraced
+    return this.isTraced || interceptorsFor('send', this.functionId, this.scope) !== undefined
   }
 
   get priority(): number {

@@ -17,6 +17,7 @@ import { type Network, startNetwork } from '../../node/network/network.ts'
 import { type CancelScope, setProcessScope, shareProcess } from '../../node/scopes/cancel-scope.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
+import { serveInstances } from '../../rpc/functions/exposed.ts'
 import { serveCopies } from '../../rpc/functions/module-copies.ts'
 import { Stats } from '../../rpc/stats/stats.ts'
 import { Observation } from '../../nursery/events/observation.ts'
@@ -136,6 +137,7 @@ export async function serveCalls(boot: Boot, local: LocalActor): Promise<Calls> 
   const { treeKey, stacks } = options
   const namespaces = options.modules.flatMap(({ namespace }) => namespace ?? [])
   teardown.add(serveCopies(options.modules))
+  teardown.add(serveInstances(options.modules, scope))
   const cancels = new CancelRequests({ options, scope, self, events, observation })
   const rpc: Rpc = await startRpc({
     guard: await hooks.find((hook) => hook.openGuard !== undefined)?.openGuard?.(),
