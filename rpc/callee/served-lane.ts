@@ -43,6 +43,7 @@ import { TransientMap } from '../../node/async/transient-map.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { because } from '../../node/history/causes.ts'
+import { forwardedTasks, mayIntercept } from '../functions/intercept.ts'
 import { readMeta } from '../wire/call-meta.ts'
 
 /** Calls that an actor runs for one peer at a time. More throw. @limit Calls */
@@ -295,6 +296,7 @@ export class ServedLane {
     if (served === 'everyone' || (served === 'own tree' && this.#peerAuth.sameTree)) scope = CancelScope.beside(scope)
     const span = tracing === undefined && trace === undefined ? undefined : this.#spanOf(functionId, kind, trace)
     const task = new Task(scope, id, functionId, this.#peer, span)
+    if (mayIntercept && this.#dispatcher.guests !== undefined) forwardedTasks.add(task)
     if (timeoutMs > 0) task.arm(timeoutMs, this.#dispatcher.self)
     this.hasUserCalls ||= builtins.runsUserCode(functionId)
     this.#dispatcher.began(task)

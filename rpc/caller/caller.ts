@@ -34,7 +34,7 @@ import type { Target } from './target.ts'
 import { libp2pWire, memoryWires, type Wire, type WireOwners } from '../wire/wire.ts'
 import { debugHooks } from '../debug-hooks.ts'
 import type { Builtins } from '../functions/builtins.ts'
-import { type Interceptor, interceptorsFor } from '../functions/intercept.ts'
+import { forwardedTasks, type Interceptor, interceptorsFor } from '../functions/intercept.ts'
 import { CallScope } from './call-scope.ts'
 import { interceptSent } from './intercept-sent.ts'
 
@@ -113,7 +113,7 @@ export class Caller {
   interceptorsFor(functionId: string, scope: CancelScope): Interceptor[] | undefined {
     // A guest's link to its gateway serves nothing, and its scope belongs to no actor.
     const interceptors = interceptorsFor('send', functionId, this.canLend ? this.#callee.scope : scope)
-    if (interceptors === undefined) return undefined
+    if (interceptors === undefined || scope.lineage().some((one) => forwardedTasks.has(one))) return undefined
     // A gateway calls entities without having their code, so only the scope identifies those requests.
     const isForEntity = scope instanceof CallScope && (scope.key !== undefined || !scope.isUsers)
     return isForEntity ? undefined : interceptors

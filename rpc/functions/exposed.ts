@@ -177,7 +177,7 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
       throw new InvalidArgument(`'${id.slice(0, 64)}…' has more than ${MAX_FUNCTION_ID} characters`)
     const former = exposed.get(name)
     // Only another copy of the module, or another instance of the function, may use a name again.
-    if (former !== undefined && former.meta === meta && former.declared.name !== call.name)
+    if (former !== undefined && former.meta === meta && !isSameCode(former.declared, call))
       throw new InvalidArgument(
         `${id} is exposed as both ${nameOf(former.declared)} and ${nameOf(call)}: give one of them another name`,
       )
@@ -215,10 +215,23 @@ function install({ namespace, url }: ExposedModule, entries: ReadonlyMap<string,
   if (hasReplaced) logReplacement(namespace, url)
 }
 
-/** Makes a scope's actor serve the instances in these modules, until the returned function is called. */
+/** A bound function hides its source, so only its name counts. */
+function isSameCode(one: AnyFunction, other: AnyFunction): boolean {
+  return one.name === other.name && String(one) === String(other)
+}
+
+/** Makes a scope's actor serve the instances in these modules, until the returned function is called. @throws InvalidArgument */
 export function serveInstances(modules: readonly object[], scope: CancelScope): () => void {
   const entries = modules.flatMap((module) => byModule.get(module) ?? [])
-  return ownInstances.set(new Map(entries.map((entry) => [entry.id, entry])), scope)
+  const served = new Map(entries.map((entry) => [entry.id, entry]))
+  const hidden = entries.find(
+    ({ id, meta, declared }) => served.get(id)!.meta === meta && served.get(id)!.declared !== declared,
+  )
+  if (hidden !== undefined)
+    throw new InvalidArgument(
+      `modules has ${hidden.id} of two objects: give each object its own namespace, as the third argument of expose`,
+    )
+  return ownInstances.set(served, scope)
 }
 
 /** Lets calls take `stub` for the function with this id. */

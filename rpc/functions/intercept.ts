@@ -46,6 +46,9 @@ export interface InterceptOptions {
 /** The ids of the functions that entities and workflows expose. They carry a protocol, and pass no interceptor. */
 export const durableFunctions: Set<string> = new Set()
 
+/** The calls of guests and pages that a gateway forwards. Its own `meta`, such as a token, must not go with them. */
+export const forwardedTasks: WeakSet<CancelScope> = new WeakSet()
+
 const byActor = new WeakMap<Actor, Set<InterceptOptions>>()
 /** Those that were added before this process had an actor. */
 const early = new Set<InterceptOptions>()

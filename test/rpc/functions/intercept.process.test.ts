@@ -124,23 +124,29 @@ describe("a request's id", () => {
     )
   })
 
-  test('comes neither from a guest or a page, nor from the request that has let them in', async () => {
+  test('comes neither from a guest or a page, nor from the gateway that has let them in', async () => {
     const gateway = await mesh.startActor('gateway', { ...PROBED, gateway: true })
     const join = await gateway.act(() => invite('market', { can: 'call *' }))
     const guest = await mesh.startActor('guest', { ...PROBED, join })
     const calls: InterceptedCall[] = []
     await server.act(() => intercept({ serve: noting(calls) }))
+    const send: Interceptor = (call, next) => {
+      call.meta['token'] = 'internal'
+      return next()
+    }
+    for (const actor of [gateway, mesh]) await actor.act(() => intercept({ send }))
     await guest.act(async () => {
       intercept({ send: noting(calls) })
       const portal = await waitForActor('billing')
       await requests.run('forged', () => portal.run(requestId))
+      await Array.fromAsync(portal.run(invoices, 1))
     })
     await using site = await requests.run('other', () =>
       openService(mesh, { authenticate: () => ({ user: 'ada', can: ['call *'] }) }),
     )
     using page = await requests.run('other', () => site.join('ada'))
     await page.portal('billing').call('request-probes#requestId')
-    expect(calls.map(({ meta }) => meta)).toEqual([{ requestId: 'forged' }, {}, {}])
+    expect(calls.map(({ meta }) => meta)).toEqual([{ requestId: 'forged' }, {}, {}, {}, {}])
   })
 })
 

@@ -68,6 +68,12 @@ test('each actor of a process serves its own object, until it exposes another', 
   expect(await chargeAll()).toEqual(['1 CHF', '1 USD'])
 })
 
+test('one actor refuses two objects under one id', async () => {
+  await using mesh = await openTestMesh()
+  const modules = ['EUR', 'USD'].map((name) => exposeBilling(new Billing(name)))
+  await expect(mesh.startActor('both', { modules })).rejects.toThrow(/billing#\w+ of two objects/)
+})
+
 test('a root serves methods that it exposes after its start, if it has their namespace', async () => {
   await using mesh = await openTestMesh()
   const late = await mesh.startActor('late', { modules: [expose(import.meta, {}, 'late-billing')] })
