@@ -47,7 +47,9 @@ export function callingBuiltIn(hook: (...args: never[]) => void): NodeJS.CallSit
 /** The top frames of the code that has caused a call of a promise hook. */
 export function callersOf(hook: (...args: never[]) => void, count: number): NodeJS.CallSite[] {
   // Node adds a frame of its own if there are several hooks.
-  return framesAbove(hook, count + 1).filter((one) => one.getFileName()?.startsWith('node:internal/promise_') !== true)
+  return framesAbove(hook, count + 1).filter(
+    (one) => !one.isAsync() && one.getFileName()?.startsWith('node:internal/promise_') !== true,
+  )
 }
 
 /** The place of the running code in each `Promise.all` and its like that is known to await it. */

@@ -3,64 +3,81 @@
 import { isInPackage } from '../../node/errors/stack-place.ts'
 import { isPending, type Watched } from './watched-promise.ts'
 
-/** Libraries' names for the function, as in `Bluebird.any`, `async.race` and `pSome`, or for its file, as in RxJS. */
+/** Libraries' names for the function, as in `Bluebird.any`, `async.race` and `pSome`. */
 const RACE_FUNCTION = /(^p?|\.)(race|any|some|firstValueFrom)$/i
+/** The operators of RxJS show only in the names of their files. */
 const RACE_FILE = /[\\/]race\.js$/
+const ALL_FILE = /[\\/](forkJoin|combineLatest|zip|toArray)\.js$/
 
-/** A promise that the code settles by hand. It may be a race if it has several sources. */
+/** A promise that the program settles by hand, and what it has done right after constructing that. */
 interface Constructed {
   readonly promise: Watched
-  /** The promises whose `then` the program has called since. */
-  readonly chains: Set<Watched>
-  /** The steps that async functions await inside its executor. */
+  /** The results of its calls of `then`. */
+  readonly chains: Watched[]
+  /** The steps that async functions await inside the executor. */
   readonly steps: Set<Watched>
 }
 
 export class CustomRaces {
   #rivals: Watched[] = []
-  /** The last of this turn. */
-  #constructed: Constructed | undefined
+  /** Those of this turn, and the one whose sources the code may be adding. */
+  readonly #constructed: Constructed[] = []
+  #current: Constructed | undefined
 
   get isOpen(): boolean {
+    this.endTurn()
     this.#rivals = this.#rivals.filter(isPending)
     return this.#rivals.length > 0
   }
 
   get isConstructing(): boolean {
-    return this.#constructed !== undefined && isPending(this.#constructed.promise)
+    return this.#current !== undefined
   }
 
-  noteConstructed(promise: Watched): void {
-    this.#constructed = { promise, chains: new Set(), steps: new Set() }
+  /** @param frames the stack of the code that constructs the promise */
+  noteConstructed(promise: Watched, frames: readonly NodeJS.CallSite[]): void {
+    this.#current = isCalledByProgram(frames) ? { promise, chains: [], steps: new Set() } : undefined
+    if (this.#current !== undefined) this.#constructed.push(this.#current)
   }
 
+  /** The steps so far belong to a built-in join, as when a hand-made timeout wraps a `Promise.all`. */
+  noteJoin(): void {
+    this.#current?.steps.clear()
+  }
+
+  /** @param frames the stack of the code that gives a promise a handler @param chain the result of that */
+  noteHandler(handled: Watched, frames: readonly NodeJS.CallSite[], chain?: Watched): void {
+    if (isInLibrarysRace(frames)) return void this.#rivals.push(handled)
+    const names = frames.map((frame) => frame.getFunctionName())
+    if (chain !== undefined && names[0] === 'then' && isCalledByProgram(frames)) this.#current?.chains.push(chain)
+    else if (handled.role === 'operation' && names.includes('Promise')) this.#current?.steps.add(handled)
+  }
+
+  /** A constructed promise may be a race if several branches end in it, and so in chains that nothing awaits. */
   endTurn(): void {
-    this.#constructed = undefined
-  }
-
-  /** @param frames the stack of the code that gives the promise a handler */
-  noteHandler(handled: Watched, frames: readonly NodeJS.CallSite[]): void {
-    if (frames.some(isRaceFrame)) this.#rivals.push(handled)
-    else if (!this.isConstructing) return
-    else if (isCalledByProgram('then', frames.slice(0, 2))) this.#addSource(this.#constructed!.chains, handled)
-    else if (handled.role === 'operation' && isCalledByProgram('Promise', frames))
-      this.#addSource(this.#constructed!.steps, handled)
-  }
-
-  #addSource(sources: Set<Watched>, handled: Watched): void {
-    // A chain of `then` counts once.
-    if (handled.parent !== undefined) sources.delete(handled.parent)
-    sources.add(handled)
-    if (sources.size > 1) this.#rivals.push(...sources.values().take(1), handled)
+    this.#current = undefined
+    for (const { promise, chains, steps } of this.#constructed.splice(0)) {
+      const ends = chains.filter(({ handlers }) => handlers === 0)
+      const branches = Math.max(steps.size, new Set(ends.map(startOf)).size)
+      if (branches > 1 && isPending(promise)) this.#rivals = this.#rivals.concat(ends, [...steps])
+    }
   }
 }
 
-function isRaceFrame(frame: NodeJS.CallSite): boolean {
-  if (frame.isAsync()) return false
-  return RACE_FUNCTION.test(frame.getFunctionName() ?? '') || RACE_FILE.test(frame.getFileName() ?? '')
+function startOf(chain: Watched): Watched {
+  let start = chain
+  while (start.parent !== undefined) start = start.parent
+  return start
 }
 
-function isCalledByProgram(builtIn: string, frames: readonly NodeJS.CallSite[]): boolean {
-  const file = frames.find((_, at) => frames[at - 1]?.getFunctionName() === builtIn)?.getFileName()
-  return typeof file === 'string' && !isInPackage(file)
+function isInLibrarysRace(frames: readonly NodeJS.CallSite[]): boolean {
+  const hasFile = (pattern: RegExp): boolean => frames.some((frame) => pattern.test(frame.getFileName() ?? ''))
+  if (hasFile(RACE_FILE)) return true
+  return frames.some((frame) => RACE_FUNCTION.test(frame.getFunctionName() ?? '')) && !hasFile(ALL_FILE)
+}
+
+/** Whether the first frame that is no built-in function is the program's own. */
+function isCalledByProgram(frames: readonly NodeJS.CallSite[]): boolean {
+  const file = frames.map((frame) => frame.getFileName()).find(Boolean)
+  return typeof file === 'string' && !file.startsWith('node:') && !isInPackage(file)
 }

@@ -6,6 +6,8 @@ import type { StepGroup } from './step-group.ts'
 
 /** Follows an execution, also through its stored operations. */
 export interface Observer {
+  /** Runs first in `flow.step`. It may throw there, or return the step's promise. */
+  readonly replaceStep?: ((name: string) => Promise<never> | undefined) | undefined
   noteAsked(operation: Operation): void
   noteAnswered(operation: Operation, ending: Ending): void
   noteTimeRead(time: number): void

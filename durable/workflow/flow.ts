@@ -84,7 +84,8 @@ export class Execution {
     const flow = {
       key: this.#key,
       user: this.#user,
-      step: (name: string, fn: unknown, retry: unknown) => begin(() => this.#step(name, fn, retry)),
+      step: (name: string, fn: unknown, retry: unknown) =>
+        this.#effects.observer?.replaceStep?.(name) ?? begin(() => this.#step(name, fn, retry)),
       sleep: (name: string, when: unknown) => begin(() => this.#sleep(name, when)),
       receive: (names: unknown, options = {}) => begin(() => this.#receive(names, options)),
       nursery: (name: string, body: Block, options = {}) =>

@@ -187,19 +187,20 @@ export class PromiseWatch {
     Records.add(one)
     this.#created.push(one)
     if (inputs !== undefined || role === 'custom') this.#joins.add(one)
-    if (role === 'custom') this.customRaces.noteConstructed(one)
+    if (role === 'custom') this.customRaces.noteConstructed(one, callersOf(PromiseWatch.#onInit, 2))
+    if (inputs !== undefined) this.customRaces.noteJoin()
     // Such a join handles its inputs right after its creation.
     if (parent === undefined || parent === this.#lastJoin) this.#lastJoin = inputs && one
     else if (this.#lastJoin !== undefined) this.#addInput(this.#lastJoin, parent)
-    else this.#findCustomRace(parent)
+    else this.#findCustomRace(parent, one)
     this.#scheduleTick()
   }
 
   /** It takes a stack only where several steps may be racing. */
-  #findCustomRace(handled: Watched | undefined): void {
+  #findCustomRace(handled: Watched | undefined, chain?: Watched): void {
     if (handled === undefined || handled.origin === 'custom' || !isPending(handled)) return
     if (this.#called.length < (this.customRaces.isConstructing ? 1 : 2)) return
-    this.customRaces.noteHandler(handled, callersOf(PromiseWatch.#onInit, RACE_FRAMES))
+    this.customRaces.noteHandler(handled, callersOf(PromiseWatch.#onInit, RACE_FRAMES), chain)
   }
 
   #addInput(join: Watched, input: Watched): void {

@@ -9,7 +9,7 @@ import { describeRun } from '../local-calls.ts'
 import type { StartOperation } from '../operation-types.ts'
 import type { RunRow } from '../run-row.ts'
 import { type OpenNursery, RUN_SCOPE } from '../run.ts'
-import { checkLoop, findLongerLoop } from './check-loop.ts'
+import { checkLoop, findNextInLoop } from './check-loop.ts'
 import { checkCancels, checkGoesOn, checkKillIsOver, checkNumbers, checkReached, checkTimes } from './check-plan.ts'
 import { Draft, type RunView } from './draft.ts'
 import { failuresOf, takeBackFailures } from './failures.ts'
@@ -96,8 +96,8 @@ async function planWithout(row: RunView, wishes: Wishes, ignored: readonly Opera
   const draft = await Draft.load(row, args)
   await checkKillIsOver(row, draft)
   const before = await Trace.of(row, await draft.read(), [])
-  const loop = findLongerLoop(row, draft, before)
-  const isLoopConfirmed = loop !== undefined && from === showId(loop.next)
+  const nextInLoop = findNextInLoop(row, draft, before)
+  const isLoopConfirmed = nextInLoop !== undefined && from === showId(nextInLoop)
   const target = from === undefined || isLoopConfirmed ? undefined : findTarget(draft, from, definition)
   const unreached = target === undefined && run.cancel === undefined ? findUnreachedFailure(draft, before) : undefined
   if (unreached !== undefined) {
@@ -111,7 +111,8 @@ async function planWithout(row: RunView, wishes: Wishes, ignored: readonly Opera
   for (const entry of ignored) draft.undo(entry)
   checkReached(draft, before, definition)
   if (target === undefined) checkNumbers(draft, before)
-  const loopWarning = loop !== undefined && from === undefined ? await checkLoop(row, draft, loop) : undefined
+  const loopWarning =
+    nextInLoop !== undefined && from === undefined ? await checkLoop(row, draft, nextInLoop) : undefined
 
   const failures = await takeBackFailures(row, draft, before)
   const finishesCleanUp =

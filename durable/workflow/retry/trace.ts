@@ -40,6 +40,7 @@ export class Trace implements Effects, Observer {
   problem: string | undefined
   /** The name of a step whose stored results may now go to other branches. */
   shiftedStep: string | undefined
+  replaceStep: Observer['replaceStep']
   readonly #journal: Journal
   readonly #stopped = Promise.withResolvers<true>()
   #time = 0
@@ -56,9 +57,15 @@ export class Trace implements Effects, Observer {
     this.#journal = journal
   }
 
-  /** @param nurseries those that the retry opens again @throws RetryRefusal */
-  static async of({ kind, self, run }: RunView, journal: Journal, nurseries: OpenNursery[]): Promise<Trace> {
+  /** @param nurseries those that the retry opens again @param prepare called before the replay @throws RetryRefusal */
+  static async of(
+    { kind, self, run }: RunView,
+    journal: Journal,
+    nurseries: OpenNursery[],
+    prepare?: (trace: Trace) => void,
+  ): Promise<Trace> {
     const trace = new Trace(journal)
+    prepare?.(trace)
     // Within the row's transaction, each operation would seem to be inside a step.
     const scope = new CancelScope(currentScope().top)
     try {

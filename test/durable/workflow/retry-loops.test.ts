@@ -14,7 +14,7 @@ async function failAndFix(customer: string, { names = ['charge'], workers = 1, g
       for (const one of customers)
         try {
           bug(one)
-          for (const name of names) await step(flow, name, one)
+          for (const name of names) await step(flow, name, one).catch(String)
         } catch (error) {
           if (!goesOn) throw error
           skipped.push(one)
@@ -44,8 +44,8 @@ test('such a loop goes on from its next step if it is told to', async () => {
   expect(done).toEqual(CUSTOMERS)
 })
 
-test('a loop that an error has ended goes on, and the log says where', async () => {
-  const { act, run, done, log } = await failAndFix('c', { goesOn: false })
+test.each([1, 2])('a loop of %i workers that an error has ended goes on, and the log says where', async (workers) => {
+  const { act, run, done, log } = await failAndFix('c', { goesOn: false, workers })
   await act(() => run().retry())
   await act(() => run().result())
   expect(done).toEqual(CUSTOMERS)

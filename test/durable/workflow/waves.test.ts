@@ -218,6 +218,27 @@ describe('a race', () => {
     expect(ran).toEqual(['reserve', 'slow'])
   })
 
+  type Branch = () => Promise<unknown>
+  const withTimeout = (work: Branch) => new Promise((resolve, reject) => void work().then(resolve, reject))
+  test.each<[string, (branches: Branch[]) => Promise<unknown>]>([
+    [
+      'timeouts around chains',
+      (branches) => Promise.all(branches.map((branch) => withTimeout(() => branch().then(String)))),
+    ],
+    ['a timeout around a join', (branches) => withTimeout(() => Promise.all(branches.map((branch) => branch())))],
+    [
+      'chains after a constructed promise',
+      (branches) => Promise.all([delay(1), ...branches.map((branch) => branch().then(String))]),
+    ],
+  ])('is not seen in %s, whose steps settle in the order of their calls', async (_, join) => {
+    const program: Program = async (step) => {
+      const seen: string[] = []
+      await join(['slow', 'quick'].map((name) => async () => seen.push(await step(name))))
+      return seen.join()
+    }
+    expect(await runAndReplay(witness().play(program))).toEqual(['slow,quick', 'slow,quick'])
+  })
+
   test('is stuck if a change takes its steps of one name apart', async () => {
     let isLoop = false
     const job = declare(
