@@ -5,6 +5,9 @@ import { expect, onTestFinished, test } from 'vitest'
 import * as greenroom from '../../index.ts'
 import { checkout, execute } from '../support/installed.ts'
 
+/** embedding.ecosystem.test.ts checks this guide in its own projects. */
+const NEEDS_NEST = 'guides/embedding'
+
 const GUIDES = [
   ...globSync('guides/*.md', { cwd: join(checkout, 'docs') }).map((page) => page.replace(/\.md$/, '')),
   'operations/observing',
@@ -12,7 +15,7 @@ const GUIDES = [
   'reference/deploy',
   'reference/nanomsg',
   'reference/telemetry',
-].filter((page) => snippetsOf(page).length > 0)
+].filter((page) => page !== NEEDS_NEST && snippetsOf(page).length > 0)
 
 /** Names that a fragment may use without declaring them. */
 const PRELUDE = `

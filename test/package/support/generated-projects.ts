@@ -16,7 +16,7 @@ export interface Recipe {
 export const NO_TELEMETRY = { NEXT_TELEMETRY_DISABLED: '1' }
 
 /** npm installs nothing that was published later, which stands in for a lockfile. Move it on with a recipe's versions. */
-const PUBLISHED_BEFORE = '2026-12-31'
+export const PUBLISHED_BEFORE = '2026-12-31'
 
 const INSTALL = ['cd app', 'npm install']
 const PNPM = 'npx pnpm@12.30.1'
