@@ -4,7 +4,7 @@ import { isExternalAddress, isRelayed, withoutPeer } from '../../node/network/co
 import type { Network } from '../../node/network/network.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
-import { startMeshInterval } from '../../node/scopes/mesh-clock.ts'
+import { type MeshTimer, startMeshInterval } from '../../node/scopes/mesh-clock.ts'
 import { isOtherMember, isSecretRefused } from '../shell/dial-outcome.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import type { AddressBook, KeptRoot } from './address-book.ts'
@@ -14,10 +14,12 @@ import type { AddressBook, KeptRoot } from './address-book.ts'
  * @limit Internal
  */
 export const MAX_REDIALS = 16
+/** Dials of the root whose end has left this one alone, one each second in the profile `lan`. @limit Internal */
+export const QUICK_REDIALS = 30
 
 export interface RedialOptions {
   readonly network: Pick<Network, 'connect' | 'dialAddress'>
-  readonly discovery: Pick<Discovery, 'hint' | 'report' | 'state'>
+  readonly discovery: Pick<Discovery, 'hint' | 'onEvent' | 'report' | 'state'>
   readonly book: Pick<AddressBook, 'roots'>
 }
 
@@ -32,19 +34,47 @@ export function redialKnownRoots(options: RedialOptions): () => void {
   const closing = new AbortController()
   let next = 0
   const timer = startMeshInterval(discovery.state.profile.lostRetry, () => {
-    const { registry, banned } = discovery.state
-    const taken = new Set([...registry.roots()].flatMap(({ addrs }) => endpointsOf(addrs).slice(0, 1)))
-    // A root that restarts with a new identity leaves its old ones in the book.
-    const isPresent = ({ peerId, addrs }: KeptRoot): boolean =>
-      registry.get(peerId) !== undefined || taken.has(endpointsOf(addrs)[0] ?? '')
+    const { banned } = discovery.state
+    const isPresent = presenceIn(discovery)
     const absent = book.roots.filter((root) => !isPresent(root) && !banned.has(root.peerId) && mayReturn(root))
     const count = Math.min(absent.length, book.roots.some(isPresent) ? 1 : MAX_REDIALS)
     for (let i = 0; i < count; i++) void redial(options, absent[next++ % absent.length]!, closing.signal)
   })
+  const stopQuickRedials = redialLastRoot(options, closing.signal)
   return () => {
     stopTimer(timer)
+    stopQuickRedials()
     closing.abort(new Error('the actor is shutting down'))
   }
+}
+
+/** Dials a root more often for a while if its end has left this one alone. It may be restarting, and calls are waiting. */
+function redialLastRoot(options: RedialOptions, closing: AbortSignal): () => void {
+  const { discovery, book } = options
+  let timer: MeshTimer | undefined
+  const unlisten = discovery.onEvent((event) => {
+    if (event.type !== 'down' || event.record.parent !== undefined || endpointsOf(event.record.addrs).length === 0)
+      return
+    const root = event.record
+    let dials = 0
+    stopTimer(timer)
+    timer = startMeshInterval(discovery.state.profile.joinRetry, () => {
+      const isAlone = ![root, ...book.roots].some(presenceIn(discovery))
+      if (!isAlone || dials === QUICK_REDIALS || discovery.state.banned.has(root.peerId)) return stopTimer(timer)
+      dials += 1
+      void redial(options, root, closing)
+    })
+  })
+  return () => {
+    unlisten()
+    stopTimer(timer)
+  }
+}
+
+function presenceIn({ state: { registry } }: RedialOptions['discovery']): (root: KeptRoot) => boolean {
+  const taken = new Set([...registry.roots()].flatMap(({ addrs }) => endpointsOf(addrs).slice(0, 1)))
+  // A root that restarts with a new identity leaves its old ones in the book.
+  return ({ peerId, addrs }) => registry.get(peerId) !== undefined || taken.has(endpointsOf(addrs)[0] ?? '')
 }
 
 /** Only an answer is passed on as a seed, because each failed seed causes several dials and an event. */

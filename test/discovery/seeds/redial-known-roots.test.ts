@@ -1,7 +1,12 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { PeerHint } from '../../../discovery/core/state/input.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
-import { MAX_REDIALS, redialKnownRoots, type RedialOptions } from '../../../discovery/seeds/redial-known-roots.ts'
+import {
+  MAX_REDIALS,
+  QUICK_REDIALS,
+  redialKnownRoots,
+  type RedialOptions,
+} from '../../../discovery/seeds/redial-known-roots.ts'
 import type { Observation } from '../../../discovery/shell/discovery.ts'
 import { startNetwork } from '../../../node/network/network.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'
@@ -17,13 +22,19 @@ function follow(network: RedialOptions['network'], roots: PeerHint[], present: P
   const hinted: PeerHint[] = []
   const reported: Observation[] = []
   const registry = { roots: () => present, get: (id: string) => present.find(({ peerId }) => peerId === id) }
+  const listeners = new Set<(event: unknown) => void>()
+  const lose = (record: PeerHint) => listeners.forEach((listener) => listener({ type: 'down', record }))
   const discovery = {
+    onEvent: (listener: (event: unknown) => void) => {
+      listeners.add(listener)
+      return () => listeners.delete(listener)
+    },
     hint: (peers: PeerHint[]) => hinted.push(...peers),
     report: (event: Observation) => reported.push(event),
     state: { profile: { ...profiles.lan, lostRetry: ROUND_MS }, registry, banned: new Set(banned) },
   }
   const stop = redialKnownRoots({ network, discovery: discovery as never, book: { roots } })
-  return { hinted, reported, [Symbol.dispose]: stop }
+  return { hinted, reported, lose, [Symbol.dispose]: stop }
 }
 
 async function networkWith(secretByte: number, listen = LOOPBACK, identity = openIdentity()) {
@@ -72,4 +83,21 @@ test('redials take turns, are few unless the root is alone, and skip roots that 
   expect(dialled(2, absent, [])).toEqual(ids)
   expect(dialled(3, [at('live', 100), at('replaced', 100), ...absent], [at('live', 100)])).toEqual(ids.slice(0, 3))
   vi.useRealTimers()
+})
+
+test('a root whose end has left this one alone is dialled each second, for a while or until it is back', () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const root = { peerId: 'old', addrs: ['/ip4/192.0.2.1/tcp/1'] }
+  const present: PeerHint[] = []
+  const connect = vi.fn<RedialOptions['network']['connect']>(() => new Promise(() => {}))
+  using redials = follow({ connect } as never, [], present)
+  redials.lose(root)
+  vi.advanceTimersByTime(60_000)
+  expect(connect).toHaveBeenCalledTimes(QUICK_REDIALS)
+  redials.lose(root)
+  vi.advanceTimersByTime(2_000)
+  present.push({ ...root, peerId: 'new' })
+  vi.advanceTimersByTime(10_000)
+  expect(connect).toHaveBeenCalledTimes(QUICK_REDIALS + 2)
 })
