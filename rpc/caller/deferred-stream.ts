@@ -2,6 +2,7 @@ import { isOwnFailure, logLostError } from '../../node/actor/lost-errors.ts'
 import { Cancelled, DeadlineExceeded, GreenroomError } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { type FanOut, fanOut, type SubscribeOptions, type Subscription } from '../streams/fan-out.ts'
+import { warnOfJson } from '../streams/warn-of-json.ts'
 import { addObservableInterop } from '../streams/observable.ts'
 import { StreamUsage } from '../streams/stream-usage.ts'
 import { wasRefused } from './refusals.ts'
@@ -117,6 +118,12 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
     // The fan-out must outlive the first subscriber's scope.
     this.#shared ??= outsideScopes(() => fanOut(this))
     return this.#shared.subscribe(options)
+  }
+
+  /** Logs a warning, because the JSON of a stream has none of its items. */
+  toJSON(): unknown {
+    warnOfJson()
+    return this
   }
 
   [Symbol.asyncIterator](): this {

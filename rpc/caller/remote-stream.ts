@@ -5,6 +5,7 @@ import type { RunningCall } from '../streams/argument-pumps.ts'
 import { atCallSite } from '../codec/call-site.ts'
 import { isTooLarge } from '../codec/heap-budget.ts'
 import { type FanOut, fanOut, type SubscribeOptions, type Subscription } from '../streams/fan-out.ts'
+import { warnOfJson } from '../streams/warn-of-json.ts'
 import { addObservableInterop } from '../streams/observable.ts'
 import { cutError } from '../streams/stream-cut.ts'
 import { StreamUsage } from '../streams/stream-usage.ts'
@@ -200,6 +201,12 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
     // The fan-out must outlive the first subscriber's scope.
     this.#shared ??= outsideScopes(() => fanOut(this))
     return this.#shared.subscribe(options)
+  }
+
+  /** Logs a warning, because the JSON of a stream has none of its items. */
+  toJSON(): unknown {
+    warnOfJson()
+    return this
   }
 
   [Symbol.asyncIterator](): this {
