@@ -150,9 +150,10 @@ export class Callee {
 
   /** Lists the functions on the allow-list. */
   describe(): FunctionDescription[] {
-    return [...this.#allowed].flatMap((namespace) =>
-      [...(exposedNamespace(namespace)?.values() ?? [])].map(({ id, kind }) => ({ id, kind })),
-    )
+    return [...this.#allowed]
+      .flatMap((namespace) => [...(exposedNamespace(namespace)?.values() ?? [])])
+      .filter(({ id }) => this.#exposed(id) !== undefined)
+      .map(({ id, kind }) => ({ id, kind }))
   }
 
   /** Serves one peer's lane until it closes; closing it cancels every task that the peer asked for. */
@@ -349,7 +350,7 @@ export class Callee {
     this.#options.stats.callsRefused += 1
     if (kind === 'stream')
       throw new InvalidArgument(`${exposed.id} is not an async function*: call it as a function, not as a stream`)
-    throw new InvalidArgument(`${exposed.id} is a stream: call it as one, with portal.run or portal.stream`)
+    throw new InvalidArgument(`${exposed.id} is a stream: call it as one, with portal.stream or named(id, 'stream')`)
   }
 
   /** A held call also passes the interceptors that are added while it waits, as by the actor's set-up. */

@@ -1,6 +1,7 @@
 import { inspect, types } from 'node:util'
+import { areaLog } from '../../node/actor/log.ts'
 import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
-import { keepsServedCopy, logReplacement, noteCopy } from './module-copies.ts'
+import { callingCopy, keepsServedCopy, logReplacement, noteCopy } from './module-copies.ts'
 import { readSchemas, withSchemas } from './module-schemas.ts'
 import type { StandardSchema } from './standard-schema.ts'
 import { packagePath } from './package-path.ts'
@@ -38,8 +39,9 @@ interface KnownFunction extends CalledFunction {
   readonly module: ExposedModule
   /** The function itself. `call` checks its arguments first, if it declares them. */
   readonly declared: AnyFunction
-  /** The `import.meta` that it was exposed with: each copy of a module has its own. */
   readonly meta: ModuleMeta
+  /** Identifies the copy of its module. */
+  readonly copy: object
 }
 
 interface ModuleMeta {
@@ -105,8 +107,10 @@ const byNamespace = new Map<string, { module: ExposedModule; functions: Map<stri
 const byModule = new WeakMap<object, readonly KnownFunction[]>()
 /** The ids that were exposed for several objects. Each actor serves its own instance of those. */
 const idsWithInstances = new Set<string>()
-/** By id, the functions in an actor's `modules`, or those that it has exposed since. */
-const ownInstances = new PerActor<Map<string, ExposedFunction>>()
+/** By id, the functions in an actor's `modules`, or those that it has exposed since. Undefined hides another actor's. */
+const ownInstances = new PerActor<Map<string, ExposedFunction | undefined>>()
+/** The functions that any actor has had as its own. */
+const owned = new WeakSet<KnownFunction>()
 
 /**
  * Makes functions of this module callable by other actors, as `namespace#name`.
@@ -119,7 +123,8 @@ const ownInstances = new PerActor<Map<string, ExposedFunction>>()
  * `async function* (...args) { yield* decorated(...args) }`.
  *
  * A root can serve the methods of an object, as in `{ charge: billing.charge.bind(billing) }`. They may be exposed again
- * for another object. An actor serves the object in its `modules`, until it exposes another one itself.
+ * for another object. An actor serves the object in its `modules`, until it exposes another one itself, which is logged.
+ * If the object exists only after the join, put `expose(import.meta, {}, namespace)` into `modules`.
  *
  * If you pass the same iterator to two calls, or as two arguments, each item goes to only one of them. If the iterator
  * throws, every call receives the error. The iterator is closed when the last call ends.
@@ -162,6 +167,8 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
     throw new InvalidArgument(
       `${url} and ${known.module.url} both expose '${namespace}': give one of them a namespace of its own`,
     )
+  warnOfMethods(namespace, functions)
+  const copy = callingCopy(meta)
   const schemas = readSchemas(namespace, functions, options)
   const module = { namespace, url: known?.module.url ?? url }
   const exposed = known?.functions ?? new Map<string, KnownFunction>()
@@ -184,8 +191,7 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
     const kind = isStreamFunction(call) ? 'stream' : 'value'
     const returnsValues = kind === 'value' && types.isAsyncFunction(call)
     const checked = withSchemas(id, kind, call, schemas.get(call))
-    const entry: KnownFunction = { id, kind, namespace, module, call: checked, declared: call, returnsValues, meta }
-    entries.set(name, entry)
+    entries.set(name, { id, kind, namespace, module, call: checked, declared: call, returnsValues, meta, copy })
   }
   byNamespace.set(namespace, { module, functions: exposed })
   for (const entry of entries.values()) byFunction.set(entry.declared, entry)
@@ -195,24 +201,41 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
   return module
 }
 
+/** Only own properties are exposed. Released programs may pass an instance for those, so this does not throw. */
+function warnOfMethods(namespace: string, functions: object): void {
+  const prototype = Object.getPrototypeOf(functions) as object | null
+  if (prototype === null || Object.getPrototypeOf(prototype) === null) return
+  const cure = 'pass a plain object of bound methods, as in { charge: billing.charge.bind(billing) }'
+  areaLog('rpc').warn(`expose got an instance for '${namespace}', and leaves out the methods of its class: ${cure}`)
+}
+
 /** Makes calls run the functions of one copy of a module, except those that a served copy keeps. */
 function install({ namespace, url }: ExposedModule, entries: ReadonlyMap<string, KnownFunction>): void {
   const { functions } = byNamespace.get(namespace)!
-  let hasReplaced = false
+  const own = ownInstances.current
+  let replacement: string | undefined
   for (const [name, entry] of entries) {
     const former = functions.get(name)
-    if (former !== undefined && former.meta !== entry.meta && keepsServedCopy(namespace)) continue
+    const isNewCopy = former !== undefined && former.copy !== entry.copy
+    if (isNewCopy && keepsServedCopy(namespace)) continue
     if (former !== undefined && former.declared !== entry.declared) {
-      hasReplaced ||= former.meta !== entry.meta
-      // CommonJS has no `import.meta`, and passes a new object each time.
-      if (former.meta === entry.meta || entry.declared.name.startsWith('bound ')) idsWithInstances.add(entry.id)
+      if (isNewCopy)
+        replacement = `a new copy of ${url} has replaced the served '${namespace}', and has variables of its own. With NODE_ENV=production, the copy in 'modules' stays`
+      else if (own !== undefined && exposedAs(entry.id) !== undefined)
+        replacement = `${entry.id} was exposed again, which replaces the served object. To serve two objects, give each its own namespace`
+      if (!isNewCopy || isBound(entry)) idsWithInstances.add(entry.id)
       else idsWithInstances.delete(entry.id)
     }
-    ownInstances.current?.set(entry.id, entry)
+    own?.set(entry.id, entry)
+    if (own !== undefined) owned.add(entry)
     functions.set(name, entry)
     byId.set(entry.id, entry)
   }
-  if (hasReplaced) logReplacement(namespace, url)
+  if (replacement !== undefined) logReplacement(namespace, replacement)
+}
+
+function isBound({ declared }: KnownFunction): boolean {
+  return declared.name.startsWith('bound ')
 }
 
 /** A bound function hides its source, so only its name counts. */
@@ -223,15 +246,28 @@ function isSameCode(one: AnyFunction, other: AnyFunction): boolean {
 /** Makes a scope's actor serve the instances in these modules, until the returned function is called. @throws InvalidArgument */
 export function serveInstances(modules: readonly object[], scope: CancelScope): () => void {
   const entries = modules.flatMap((module) => byModule.get(module) ?? [])
-  const served = new Map(entries.map((entry) => [entry.id, entry]))
-  const hidden = entries.find(
-    ({ id, meta, declared }) => served.get(id)!.meta === meta && served.get(id)!.declared !== declared,
-  )
-  if (hidden !== undefined)
-    throw new InvalidArgument(
-      `modules has ${hidden.id} of two objects: give each object its own namespace, as the third argument of expose`,
-    )
+  const served = new Map<string, KnownFunction | undefined>()
+  for (const { id } of modules.flatMap(instancesOfOthers)) {
+    idsWithInstances.add(id)
+    served.set(id, undefined)
+  }
+  for (const entry of entries) {
+    const other = served.get(entry.id) ?? entry
+    if (other.declared !== entry.declared && (other.meta === entry.meta || isBound(entry)))
+      throw new InvalidArgument(
+        `modules has ${entry.id} of two objects: give each object its own namespace, as the third argument of expose`,
+      )
+    served.set(entry.id, entry)
+    owned.add(entry)
+  }
   return ownInstances.set(served, scope)
+}
+
+/** An empty module reserves a namespace for an object to come. Returns the methods that other actors have put there. */
+function instancesOfOthers(module: object): KnownFunction[] {
+  if (byModule.get(module)?.length !== 0) return []
+  const { functions } = byNamespace.get((module as ExposedModule).namespace)!
+  return [...functions.values()].filter((one) => owned.has(one) && (isBound(one) || idsWithInstances.has(one.id)))
 }
 
 /** Lets calls take `stub` for the function with this id. */
@@ -264,8 +300,8 @@ export function checkModules(modules: unknown): void {
 
 /** Looks up a function of this process by `namespace#name`, for a scope's actor. The default is the current scope. */
 export function exposedAs(id: string, scope?: CancelScope): ExposedFunction | undefined {
-  const hasInstances = idsWithInstances.size > 0 && idsWithInstances.has(id)
-  return (hasInstances ? ownInstances.of(scope)?.get(id) : undefined) ?? byId.get(id)
+  const own = idsWithInstances.size > 0 && idsWithInstances.has(id) ? ownInstances.of(scope) : undefined
+  return own?.has(id) === true ? own.get(id) : byId.get(id)
 }
 
 /** The functions of a namespace by name, if a module of this process exposes it. */

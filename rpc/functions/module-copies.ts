@@ -1,5 +1,6 @@
 // Decides which copy of a module is served. A development server loads a new copy after each edit, which should take over.
 // Next.js also loads a copy for its routes in production, which must not: nobody has set up that copy's variables.
+import { pathToFileURL } from 'node:url'
 import { logProgress } from '../../node/actor/log.ts'
 
 /** Makes this process serve the declarations of one copy. */
@@ -9,6 +10,19 @@ type Install = () => void
 const installsByModule = new WeakMap<object, Install>()
 /** By namespace, the number of this process's actors that serve it. */
 const servingActors = new Map<string, number>()
+
+/**
+ * Identifies the copy of the module that is calling `expose`. CommonJS passes a new `{ url }` each time, so its `module`
+ * stands for it. A bundler's copy may have the same URL, but calls from another file.
+ */
+export function callingCopy(meta: { readonly url: string }): object {
+  // A real `import.meta` has no prototype.
+  if (Object.getPrototypeOf(meta) === null) return meta
+  // The first two frames are this function and `expose`.
+  const file = process.getBuiltinModule('node:util').getCallSites?.(3, { sourceMap: false })[2]?.scriptName
+  if (file === undefined || pathToFileURL(file).href !== meta.url) return meta
+  return process.getBuiltinModule('node:module').createRequire(meta.url).cache[file] ?? meta
+}
 
 /** Whether a later copy of a module must leave its served declarations as they are. */
 export function keepsServedCopy(namespace: string): boolean {
@@ -24,13 +38,9 @@ export function installCopy(module: object): void {
   installsByModule.get(module)?.()
 }
 
-/** Logs that a new copy has taken over from one that an actor serves. Tests do that on purpose. */
-export function logReplacement(namespace: string, url: string): void {
-  if (!servingActors.has(namespace) || process.env['NODE_ENV'] === 'test') return
-  logProgress(
-    'rpc',
-    `a new copy of ${url} has replaced the served '${namespace}', and has variables of its own. With NODE_ENV=production, the copy in 'modules' stays`,
-  )
+/** Logs that a new copy or object has taken over from one that an actor serves. Tests do that on purpose. */
+export function logReplacement(namespace: string, message: string): void {
+  if (servingActors.has(namespace) && process.env['NODE_ENV'] !== 'test') logProgress('rpc', message)
 }
 
 /** Notes that an actor serves these copies, until the returned function is called. */
