@@ -2,11 +2,11 @@ import { type Actor, actorOf, currentActor } from '../../node/actor/current-acto
 import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions } from '../../node/input/read-options.ts'
-import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { openTestMeshes } from '../../node/scopes/per-actor.ts'
 import { isBuiltin } from './define-builtin.ts'
 
-/** Results of `intercept` that one actor has not disposed. One more throws. @limit Calls */
+/** Results of `intercept` that are not disposed, in one actor or outside any. One more throws. @limit Calls */
 const MAX_INTERCEPTORS = 64
 
 /**
@@ -50,20 +50,22 @@ export const durableFunctions: Set<string> = new Set()
 export const forwardedTasks: WeakSet<CancelScope> = new WeakSet()
 
 const byActor = new WeakMap<Actor, Set<InterceptOptions>>()
-/** Those that were added before this process had an actor. */
-const early = new Set<InterceptOptions>()
+/** The actors that have joined, and have not begun to leave. */
+export const joinedActors: WeakSet<Actor> = new WeakSet()
+/** Those that were added outside any actor. */
+const ofProcess = new Set<InterceptOptions>()
 /** False until this process calls `intercept`. Hot paths check it first. */
 export let mayIntercept = false
 
 /**
- * Wraps the calls that this actor sends and serves, until the result is disposed or the actor ends. Before `run` or
- * `joinMesh`, it applies to the next actor of this process, from its first call on.
+ * Wraps the calls that this actor sends and serves, until the result is disposed or the actor ends. Outside any
+ * actor, as before `run` or `joinMesh`, it applies to every actor of this process until it is disposed.
  *
  * An interceptor calls `next()` once, or throws to refuse the call. It cannot replace the result, or hide an error. The
  * first one that was added is the outermost. Built-in calls, entities and workflows pass no interceptor.
  *
  * @throws InvalidArgument unless `send` or `serve` is a function
- * @throws LimitExceeded if the actor already has 64
+ * @throws LimitExceeded if 64 are not yet disposed
  * @throws GreenroomError `NO_ACTOR` outside the actors of an open test mesh
  * @example
  * ```ts
@@ -76,10 +78,12 @@ export function intercept(options: InterceptOptions): Disposable {
   const { send, serve } = readOptions('intercept', options, { send: option.callback, serve: option.callback })
   if (send === undefined && serve === undefined)
     throw new InvalidArgument('intercept needs send or serve, as in { serve: (call, next) => next() }')
-  const actor = openTestMeshes.size > 0 ? currentActor() : actorOf()
-  const all = actor === undefined ? early : (byActor.get(actor) ?? new Set())
+  const actor = owningActor()
+  const all = actor === undefined ? ofProcess : (byActor.get(actor) ?? new Set())
+  const cure =
+    'add each once, or dispose of the result of intercept(). One that is added before a join outlasts the actor'
   if (all.size >= MAX_INTERCEPTORS)
-    throw new LimitExceeded('MAX_INTERCEPTORS', `this actor has ${all.size} interceptors: add each once, at start-up`)
+    throw new LimitExceeded('MAX_INTERCEPTORS', `${all.size} interceptors are in place: ${cure}`)
   if (actor !== undefined) byActor.set(actor, all)
   const added = { send: send?.bind(options), serve: serve?.bind(options) }
   all.add(added)
@@ -87,9 +91,12 @@ export function intercept(options: InterceptOptions): Disposable {
   return { [Symbol.dispose]: () => void all.delete(added) }
 }
 
-/** Drops the interceptors that were added before the actor that now ends. A failed start keeps them for the next. */
-export function dropEarlyInterceptors(): void {
-  early.clear()
+/** The actor whose end removes an interceptor that is added now. While it joins or leaves, only its own work counts. */
+function owningActor(): Actor | undefined {
+  if (openTestMeshes.size > 0) return currentActor()
+  const actor = actorOf()
+  const isOwnWork = currentScope().lineage().length > 1
+  return actor !== undefined && (isOwnWork || joinedActors.has(actor)) ? actor : undefined
 }
 
 /** The interceptors for a call in a scope's actor, outermost first. Undefined if there are none. */
@@ -101,7 +108,7 @@ export function interceptorsFor(
   if (!mayIntercept) return undefined
   const actor = actorOf(scope)
   if (actor === undefined || isBuiltin(functionId) || durableFunctions.has(functionId)) return undefined
-  const all = [...early, ...(byActor.get(actor) ?? [])]
+  const all = [...ofProcess, ...(byActor.get(actor) ?? [])]
   const found = all.map((added) => added[side]).filter((one) => one !== undefined)
   return found.length === 0 ? undefined : found
 }

@@ -21,7 +21,7 @@ import { Teardown } from '../../nursery/runtime/teardown.ts'
 import { findTracing, recordJoin } from '../../nursery/runtime/telemetry.ts'
 import { BUILTINS, FEATURES } from '../features.ts'
 import { Builtins } from '../../rpc/functions/builtins.ts'
-import { dropEarlyInterceptors } from '../../rpc/functions/intercept.ts'
+import { joinedActors } from '../../rpc/functions/intercept.ts'
 
 /** Boots a root or a child, with its features. Resolves after its first sync with the mesh. */
 export async function startRuntime(
@@ -39,7 +39,7 @@ export async function startRuntime(
     // Among actors that share a process, only the scope tells which one is current.
     const scope = options.sharesProcess === true ? runtime.scope : currentScope()
     for (const hook of hooks) await scope.run((actor) => hook.afterJoin?.(actor), runtime)
-    if (options.sharesProcess !== true && options.isWarmUp !== true) runtime.atEnd(dropEarlyInterceptors)
+    joinedActors.add(runtime.actor)
     return runtime
   } catch (error) {
     await (runtime?.stop('the actor did not start') ?? teardown.run())
