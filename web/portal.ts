@@ -142,7 +142,9 @@ export class PagePortal implements WebPortal {
 
 export function idOf(fn: Named<unknown>): string {
   if (typeof fn?.id === 'string') return fn.id
-  throw new InvalidArgument(`a page calls the result of named('namespace#name'), got ${showGiven(fn)}`)
+  throw new InvalidArgument(
+    `a page calls the result of named('namespace#name') from greenroom/web, got ${showGiven(fn)}`,
+  )
 }
 
 /** Copies arguments that are sent later, because the caller may change them meanwhile. */

@@ -1,10 +1,13 @@
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
+import { transferable } from '../codec/transferable.ts'
 import type { ExposedFunction } from '../functions/exposed.ts'
 import type { InterceptedCall, Interceptor } from '../functions/intercept.ts'
 import { runInterceptors } from '../functions/run-interceptors.ts'
-import type { Task } from './task.ts'
+import { isStream } from '../streams/stream-sources.ts'
+import { undeclaredStreamError } from './replies.ts'
+import { Task } from './task.ts'
 
 type Around = (perform: () => unknown) => Promise<unknown>
 
@@ -24,7 +27,11 @@ export function interceptServed(
         async () => {
           // The caller may have given up while an interceptor waited.
           currentScope().throwIfCancelled()
-          return await perform()
+          const result = await perform()
+          // The reply is encoded only after the interceptors, which must see that it will fail.
+          if (isStream(result)) throw undeclaredStreamError(served.functionId)
+          transferable(result, `the result of ${served.functionId}`)
+          return result
         },
         (error) => isCancellationError(error, task.reason),
       )
@@ -38,7 +45,11 @@ export function interceptServed(
 async function* streamInside(around: Around, start: () => AsyncIterable<unknown>): AsyncGenerator<unknown> {
   const entered = Promise.withResolvers<AsyncIterable<unknown>>()
   const ended = Promise.withResolvers<void>()
+  // Under `invoke`, an outer task sends the items.
+  const scopes = currentScope().lineage()
+  const sender = scopes.findLast((scope) => scope instanceof Task)!
   const outcome = around(() => {
+    sender.intercepted = { scope: currentScope() }
     entered.resolve(bindToContext(start()))
     return ended.promise
   })
@@ -51,7 +62,7 @@ async function* streamInside(around: Around, start: () => AsyncIterable<unknown>
     ended.reject(error)
   } finally {
     // This settles it only if the generator was closed at a `yield`.
-    const { reason } = currentScope()
+    const reason = currentScope().reason ?? sender.intercepted!.failure
     if (reason === undefined) ended.resolve()
     else ended.reject(reason)
     await outcome

@@ -177,7 +177,7 @@ export class Replies {
 }
 
 /** Creates the error for a plain function that returned an async iterator. */
-function undeclaredStreamError(functionId: string): InvalidArgument {
+export function undeclaredStreamError(functionId: string): InvalidArgument {
   return new InvalidArgument(
     `${functionId} returns an async iterator but is not an async function*: write \`async function*\` and \`yield*\` what it returns`,
   )

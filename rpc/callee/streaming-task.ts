@@ -1,3 +1,4 @@
+import { untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { setStreamed } from '../tracing/call-span.ts'
 import type { Channel } from '../streams/channel.ts'
 import { calleeContext } from '../streams/context.ts'
@@ -72,8 +73,12 @@ async function produce(
         if (done) return
         scope.throwIfCancelled()
         const waiting = channel.send(value)
-        if (waiting !== undefined) await waiting
+        if (waiting === undefined) continue
+        await (scope.intercepted === undefined ? waiting : untilCancelled(scope.intercepted.scope, waiting))
       }
+    } catch (error) {
+      if (scope.intercepted !== undefined) scope.intercepted.failure = error
+      throw error
     } finally {
       await iterator.return?.()
     }

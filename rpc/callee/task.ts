@@ -21,6 +21,8 @@ export class Task extends CancelScope {
   user: string | undefined
   /** From the caller's interceptors. */
   meta: MetaEntries | undefined
+  /** For a stream with interceptors: the scope that they have put around it, and why an item was not sent. */
+  intercepted: { readonly scope: CancelScope; failure?: unknown } | undefined
   /** The key of the entity that is called, for trees. */
   key: string | undefined
   /** `counter` and `began` are unset for built-ins. */

@@ -26,13 +26,17 @@ async function runOne(
   proceed: () => Promise<unknown>,
   isFinal: IsFinal,
 ): Promise<unknown> {
-  const misuse = (what: string): Error => new InvalidArgument(`an interceptor of ${call.functionId} ${what}`)
+  let failure: ErrorOptions | undefined
+  const misuse = (what: string): Error => new InvalidArgument(`an interceptor of ${call.functionId} ${what}`, failure)
   let inner: Promise<unknown> | undefined
   let mayProceed = true
   const next = (): Promise<unknown> => {
     if (!mayProceed) return handled(Promise.reject(misuse('called next() twice or too late: call it once')))
     mayProceed = false
-    inner = handled(proceed())
+    inner = proceed()
+    inner.catch((cause: unknown) => {
+      failure = { cause }
+    })
     return inner
   }
   let returned: unknown

@@ -19,6 +19,7 @@ import {
 } from '../../../index.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { openService } from '../../features/pages/support.ts'
+import { chunks, tasks, work as runJob, workAsStream } from '../../patterns/pool/fixtures/tasks.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -240,6 +241,12 @@ describe.each(['send', 'serve'] as const)('a %s interceptor', (side) => {
     expect(await failureOf(late)).toMatchObject({ name: 'DeadlineExceeded' })
   })
 
+  test('cannot retry, and its error has the first one as its cause', async () => {
+    await add((_call, next) => next().catch(next))
+    const cause = { message: expect.stringContaining('negative') as string }
+    expect(await failureOf(server.portal.run(charge, -1))).toMatchObject(thrown({ ...INVALID, cause }))
+  })
+
   test('can put a time limit on a call', async () => {
     await add((_call, next) => failAfter(50, next))
     const calls = [
@@ -321,6 +328,35 @@ test('a call without a grant reaches no interceptor', async () => {
   expect(await failureOf(inRequest('a', () => closed.portal.run(requestId)))).toMatchObject({
     cause: { name: 'NotGranted' },
   })
+})
+
+test('serve sees that a result or an item cannot be sent', async () => {
+  const actor = await mesh.startActor('worker', { modules: [tasks] })
+  await actor.act(() => intercept({ serve: wrapErrors }))
+  const job = { n: 0, act: 'unsendable' } as const
+  const wrapped = { cause: { message: 'wrapped', cause: INVALID } }
+  expect(await failureOf(actor.portal.run(runJob, job))).toMatchObject(wrapped)
+  expect(await failureOf(actor.portal.run(workAsStream, job).next())).toMatchObject(wrapped)
+  const invoked = await actor.portal.invoke(`${tasks.namespace}#workAsStream`, [job])
+  expect(invoked.kind === 'stream' && (await failureOf(Array.fromAsync(invoked.items)))).toMatchObject(wrapped)
+})
+
+test.each([10_000, 5_000_000])(
+  'a time limit in serve ends a stream of %i-byte items that nobody reads',
+  async (bytes) => {
+    const actor = await mesh.startActor('worker', { modules: [tasks] })
+    await actor.act(() => intercept({ serve: (_call, next) => failAfter(300, next) }))
+    const stream = actor.portal.run(chunks, Infinity, bytes)
+    await stream.next()
+    await eventually('the call has ended', async () => (await actor.portal.stats()).served.inFlight === 0)
+    expect(await failureOf(Array.fromAsync(stream))).toMatchObject({ cause: { name: 'DeadlineExceeded' } })
+  },
+)
+
+test("a page's refusal of the main entry's named() names its own entry", async () => {
+  await using site = await openService(mesh, { authenticate: () => ({ user: 'ada', can: ['call *'] }) })
+  using page = await site.join('ada')
+  expect(() => page.portal('billing').run(charge as never)).toThrow('greenroom/web')
 })
 
 test('invoke passes the serve interceptors', async () => {
