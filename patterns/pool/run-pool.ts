@@ -7,6 +7,7 @@ import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { loadPlacement } from '../../nursery/spawn/spawn.ts'
 import { type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { DeferredStream } from '../../rpc/caller/deferred-stream.ts'
+import { withIterationError } from '../../rpc/caller/portal.ts'
 import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import { poolMap } from './pool-map.ts'
@@ -74,12 +75,9 @@ function poolView(scheduler: Scheduler, options: Layered<PoolTaskOptions>): Pool
       return scheduler.workers.ready.map(({ portal: { name, id }, host }) => ({ name, id, hostingRoot: host, host }))
     },
     run<F extends AnyFunction>(fn: F, ...args: Parameters<F>) {
-      const { id, kind } = exposedFunction(fn)
-      const result =
-        kind === 'stream'
-          ? submitStream(scheduler, id, args, options)
-          : scheduler.submit(new PoolTask(id, args, options))
-      return result as PoolResult<F>
+      const exposed = exposedFunction(fn)
+      if (exposed.kind === 'stream') return submitStream(scheduler, exposed.id, args, options) as PoolResult<F>
+      return withIterationError(exposed, scheduler.submit(new PoolTask(exposed.id, args, options))) as PoolResult<F>
     },
     map: (fn, inputs, given) => poolMap('pool.map', scheduler, options, fn, inputs, given),
     mapSettled: (fn, inputs, given) => poolMap('pool.mapSettled', scheduler, options, fn, inputs, given),

@@ -10,7 +10,7 @@ import { assertNoRetry, hasLimits, type Layered, layerOptions, NO_OPTIONS } from
 import { CallScope, isUsersCall } from '../../rpc/caller/call-scope.ts'
 import type { RunResult } from '../../rpc/caller/call-types.ts'
 import { DeferredStream } from '../../rpc/caller/deferred-stream.ts'
-import { CALL_BY_ID, type Portal, WITH_OPTIONS } from '../../rpc/caller/portal.ts'
+import { CALL_BY_ID, type Portal, WITH_OPTIONS, withIterationError } from '../../rpc/caller/portal.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import type { RemoteStream } from '../../rpc/caller/remote-stream.ts'
 import { copyArguments } from '../../rpc/caller/request.ts'
@@ -93,10 +93,11 @@ export class Service {
    * @throws ActorDied if the replica was lost during the call, which may have run
    */
   run<F extends AnyFunction>(fn: F, ...args: Parameters<F>): ServiceResult<F> {
-    const { id, kind } = exposedFunction(fn)
+    const exposed = exposedFunction(fn)
+    const { id, kind } = exposed
     if (kind === 'stream') return this.stream(id, ...args) as ServiceResult<F>
     const outcome = this.#callNow(id, args) ?? this.#callInSteps(id, args)
-    return trackCall(currentScope().work, this.#calling(id), outcome) as ServiceResult<F>
+    return withIterationError(exposed, trackCall(currentScope().work, this.#calling(id), outcome)) as ServiceResult<F>
   }
 
   /** Calls a function by `namespace#name`, untyped: for callers that do not have the module. */

@@ -159,7 +159,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     const exposed = exposedFunction(fn)
     if (exposed.kind === 'stream') return this.stream(exposed.id, ...args) as RunResult<F>
     const outcome = this.#call(exposed.id, args, true)
-    return (exposed.returnsValues ? outcome : withIterationError(exposed, outcome)) as RunResult<F>
+    return withIterationError(exposed, outcome) as RunResult<F>
   }
 
   /** Calls a function by `namespace#name`, untyped: for tools and callers that do not have the module. */
@@ -606,7 +606,8 @@ function unknownFunction(name: string, functionId: string, known: readonly Funct
  * A plain function that returns an async iterator has the same type as an `async function*`, so such a loop compiles.
  * It then throws the call's error. The wrapper is skipped once the function has returned a value.
  */
-function withIterationError(exposed: CalledFunction, outcome: Promise<unknown>): Promise<unknown> {
+export function withIterationError(exposed: CalledFunction, outcome: Promise<unknown>): Promise<unknown> {
+  if (exposed.returnsValues) return outcome
   const answer = outcome.then((value) => {
     exposed.returnsValues = true
     return value

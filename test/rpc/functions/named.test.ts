@@ -1,4 +1,4 @@
-import { expect, expectTypeOf, test } from 'vitest'
+import { expect, expectTypeOf, test, vi } from 'vitest'
 import {
   broadcast,
   expose,
@@ -10,6 +10,7 @@ import {
   service,
 } from '../../../index.ts'
 import { openTestMesh } from '../../../testing/index.ts'
+import { tasks } from '../../patterns/pool/fixtures/tasks.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { Billing, charge, exposeBilling, invoices, probes, till, type wait } from '../fixtures/billing.ts'
@@ -80,6 +81,47 @@ test('a root serves methods that it exposes after its start, if it has their nam
   const billing = new Billing()
   await late.act(() => expose(import.meta, { charge: billing.charge.bind(billing) }, 'late-billing'))
   expect(await late.portal.call('late-billing#charge', 1)).toBe('1 EUR')
+})
+
+test('one actor refuses two objects that were each exposed with their own { url }', async () => {
+  await using mesh = await openTestMesh()
+  const modules = [new Billing(), new Billing()].map((one) =>
+    expose({ url: import.meta.url }, { charge: one.charge.bind(one) }, 'two-billings'),
+  )
+  await expect(mesh.startActor('both', { modules })).rejects.toMatchObject(INVALID)
+})
+
+test("an actor with an empty module does not serve an earlier actor's object", async () => {
+  await using mesh = await openTestMesh()
+  const modules = [expose(import.meta, {}, 'next-billing')]
+  for (const currency of ['EUR', 'USD']) {
+    const actor = await mesh.startActor(currency, { modules })
+    const call = () => actor.portal.call('next-billing#charge', 1)
+    expect(await failureOf(call())).toMatchObject({ cause: { code: 'NOT_EXPOSED' } })
+    expect(await actor.portal.describe()).toEqual([])
+    const billing = new Billing(currency)
+    await actor.act(() => expose(import.meta, { charge: billing.charge.bind(billing) }, 'next-billing'))
+    expect(await call()).toBe(`1 ${currency}`)
+    await actor.leave()
+  }
+})
+
+test('expose warns that it leaves out the methods of an instance', () => {
+  using write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  expose(import.meta, new Map() as never, 'instance')
+  expect(String(write.mock.calls)).toContain('.bind(')
+})
+
+test("a loop over a named stream that lacks 'stream' throws the cure", async () => {
+  await using mesh = await openTestMesh()
+  const count = named(`${tasks.namespace}#count`)
+  await mesh.startActor('counter', { modules: [tasks], groups: ['counters'] })
+  await mesh.act(() =>
+    openPool({ modules: [tasks], size: 1 }, async (pool) => {
+      for (const call of [() => pool.run(count), () => service('counters').run(count)])
+        await expect(Array.fromAsync(call() as never)).rejects.toThrow("named(id, 'stream')")
+    }),
+  )
 })
 
 test('a wrong type does not compile', () => {
