@@ -77,7 +77,8 @@ export function poolMap<Item>(
 
   const ahead = (): number => (options.retry === undefined ? 0 : scheduler.workers.aheadFor(id))
   return new ConcurrentMap(`${verb} with ${id}`, inputs, apply as (input: unknown, index: number) => Promise<Item>, {
-    concurrency: () => (scheduler.hasRoomForMaps ? scheduler.capacityFor(id) + ahead() : 1),
+    // With fewer tasks than slots, a map would leave workers to tasks of a lower priority.
+    concurrency: () => (scheduler.hasRoomForMaps ? scheduler.capacityFor(id) + ahead() : scheduler.workers.slots),
     readAhead: () => readAhead ?? Math.max(POOL_READ_AHEAD, 4 * scheduler.workers.slots) + ahead(),
     ordered,
     onStart,

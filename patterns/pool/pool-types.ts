@@ -45,8 +45,8 @@ export interface PoolOptions<Args extends unknown[] = AnyArguments> extends Omit
    * with `POOL_FULL`, whatever its priority. Default: none, so up to 2,000,000 wait. An elastic pool counts with its
    * `size.max`.
    *
-   * A retry is never refused. A map is refused only at its first input. After that it may always have one task, and
-   * reads further ahead while the queue is less than half full.
+   * A retry is never refused. A map is refused only at its first input. After that it may always have as many tasks as
+   * can run, and reads further ahead while the queue is less than half full.
    */
   readonly maxQueue?: number
   /**

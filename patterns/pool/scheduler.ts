@@ -12,10 +12,12 @@ import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Drain } from '../../nursery/runtime/drain.ts'
+import { interceptedAround } from '../../rpc/caller/intercept-sent.ts'
 import { raiseAtCallSite } from '../../rpc/caller/pending-call.ts'
 import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { MAX_CALL_ATTEMPTS } from '../../rpc/caller/retry.ts'
 import { isPerCallError } from '../../rpc/codec/call-site.ts'
+import { mayIntercept } from '../../rpc/functions/intercept.ts'
 import { leaveArguments } from '../../rpc/streams/argument-pumps.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import type { PoolStats } from '../../telemetry/pattern-stats.ts'
@@ -90,7 +92,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     return 2 * this.workers.slots * this.#batcher.sizeFor(functionId)
   }
 
-  /** Maps read ahead into only half of `maxQueue`, so that they do not get other tasks refused. */
+  /** Beyond one task for each slot, maps fill only half of `maxQueue`, so that they do not get other tasks refused. */
   get hasRoomForMaps(): boolean {
     return this.#backlog < Math.floor(this.#settings.maxQueue / 2)
   }
@@ -226,8 +228,12 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     )
   }
 
-  #admit({ hasStreams, options }: PoolTask): void {
+  #admit({ hasStreams, options, scope }: PoolTask): void {
     this.assertOpen()
+    if (mayIntercept && interceptedAround(scope).some(({ observer }) => this.#calls.has(observer as WorkerCall)))
+      throw new InvalidArgument(
+        `a send interceptor holds a worker of pool '${this.#settings.name}', so a task for that pool could wait forever: use another pool or actor`,
+      )
     if (hasStreams && options.retry !== undefined)
       throw new InvalidArgument('a task with a streaming result or argument cannot be retried: run it without retry')
     if (this.#queued >= MAX_POOL_QUEUE)

@@ -11,10 +11,12 @@ import { HoldableTimer, isHeld } from '../../node/scopes/holds.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { BATCH, type BatchEntry, type BatchReply } from './builtins.ts'
+import { type SendObserver, sendObservers } from '../../rpc/caller/intercept-sent.ts'
 import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
+import { mayIntercept } from '../../rpc/functions/intercept.ts'
 import type { PoolTask, TaskHolder } from './pool-task.ts'
 import type { Worker } from './worker.ts'
 
@@ -36,7 +38,7 @@ export interface TaskSink {
 }
 
 /** One call to a worker, which carries one task or a batch. It enforces their timeouts and cancels. */
-export class WorkerCall implements TaskHolder {
+export class WorkerCall implements TaskHolder, SendObserver {
   protected readonly worker: Worker
   protected readonly tasks: PoolTask[]
   readonly #batch: BatchEntry[] | undefined
@@ -50,6 +52,8 @@ export class WorkerCall implements TaskHolder {
   #timeout: HoldableTimer | undefined
   #killTimer: LoopTimer | undefined
   #isTimedOut = false
+  /** Undefined unless the call passes `send` interceptors. */
+  #intercepted: 'unsent' | 'sent' | undefined
 
   constructor(worker: Worker, tasks: PoolTask[], batch: BatchEntry[] | undefined, sink: TaskSink, graceMs: number) {
     this.worker = worker
@@ -81,7 +85,7 @@ export class WorkerCall implements TaskHolder {
       else this.sink.requeue(this.tasks.pop()!)
     }
     this.#killTimer?.stop()
-    return this.tasks
+    return this.#intercepted === 'unsent' ? [] : this.tasks
   }
 
   get taskCount(): number {
@@ -102,7 +106,25 @@ export class WorkerCall implements TaskHolder {
     if (task.holder !== this) return
     if (task.options.graceMs !== undefined) this.#setGrace(task.options.graceMs)
     this.scope.cancel(task.cancelled!.reason)
-    this.armKill(task.functionId, 0)
+    if (this.#intercepted === undefined) this.armKill(task.functionId, 0)
+  }
+
+  onIntercepted(): void {
+    this.#intercepted = 'unsent'
+  }
+
+  onSent(request: CancelScope): void {
+    this.#intercepted = 'sent'
+    request.onCancel((reason) => this.armKill(this.tasks[0]!.functionId, 0, reason))
+  }
+
+  onAnswered(): void {
+    this.#killTimer?.stop()
+  }
+
+  explain(error: unknown): unknown {
+    const cancelled = this.tasks[this.#current]?.cancelled
+    return error === cancelled?.reason ? cancelled?.error : error
   }
 
   #setGrace(ms: number): void {
@@ -113,8 +135,8 @@ export class WorkerCall implements TaskHolder {
   }
 
   /** Kills the worker unless the cancelled call ends within its grace period and `extraMs`. */
-  protected armKill(functionId: string, extraMs: number): void {
-    const why = `${functionId} did not end within ${this.#graceMs} ms of its cancel (${this.scope.reason!.why})`
+  protected armKill(functionId: string, extraMs: number, reason: Cancelled = this.scope.reason!): void {
+    const why = `${functionId} did not end within ${this.#graceMs} ms of its cancel (${reason.why})`
     this.#killTimer = new LoopTimer(
       this.#graceMs + extraMs,
       () => this.worker.kill(why),
@@ -131,6 +153,7 @@ export class WorkerCall implements TaskHolder {
     }
     const { functionId, args, onStream } = this.tasks[0]!
     this.armTimeout()
+    if (mayIntercept) sendObservers.set(this.scope, this)
     if (onStream === undefined) return [await portal.call(functionId, ...args)]
     return [await onStream(portal.stream(functionId, ...args))]
   }
@@ -184,7 +207,7 @@ export class WorkerCall implements TaskHolder {
       return this.sink.refuse(task, this.worker, error)
     }
     if (error instanceof RemoteActorError) this.worker.onServed(task.functionId)
-    this.sink.fail(task, error === task.cancelled?.reason ? task.cancelled?.error : error)
+    this.sink.fail(task, this.explain(error))
   }
 
   /** The worker finishes its other tasks and then exits, upon which it is replaced. */

@@ -19,10 +19,23 @@ export interface SentCall extends Pick<InterceptedCall, 'functionId' | 'kind' | 
   readonly peer: ActorRef
 }
 
+/** Lets a pool tell its worker's part of a call from that of the interceptors. */
+export interface SendObserver {
+  onIntercepted(): void
+  onSent(request: CancelScope): void
+  onAnswered(): void
+  /** Returns the error that the caller gets for this one. */
+  explain(error: unknown): unknown
+}
+
+/** By the scope in which the call is made. */
+export const sendObservers: WeakMap<CancelScope, SendObserver> = new WeakMap()
+
 /** The scope in which the `send` interceptors of one call run. */
 class InterceptorScope extends CancelScope {
   /** The scope of the request, once the last interceptor has called `next()`. */
   request: CallScope | undefined
+  observer: SendObserver | undefined
   isOver = false
 }
 
@@ -40,10 +53,13 @@ export async function interceptSent(
   const { interceptors, functionId, kind, args, peer } = call
   const seen = { functionId, kind, args, peer: { name: peer.name, id: peer.id }, meta: {} }
   const own = new InterceptorScope(scope)
+  own.observer = scope instanceof CallScope ? sendObservers.get(scope.opener) : undefined
+  own.observer?.onIntercepted()
   let failure: { readonly raw: unknown; readonly shown: unknown } | undefined
   const perform = async (): Promise<unknown> => {
     own.throwIfCancelled()
     own.request = openRequest(seen, scope)
+    own.observer?.onSent(own.request)
     try {
       return await send(own.request)
     } catch (raw) {
@@ -51,6 +67,7 @@ export async function interceptSent(
       throw failure.shown
     } finally {
       own.request.close()
+      own.observer?.onAnswered()
     }
   }
   // Services, pools and streams decide by these errors. A time limit inside an interceptor replaces its own cancel.
@@ -104,9 +121,10 @@ function openRequest({ functionId, peer, meta }: InterceptedCall, scope: CancelS
   return request
 }
 
-/** Interceptors see a timeout or a signal as the caller will, also if it is a service's. */
+/** Interceptors see a timeout or a signal as the caller will, also if it is a service's or a pool's. */
 function explainCancel(error: unknown, scope: CancelScope): unknown {
-  return scope instanceof CallScope ? explainCancel(scope.explain(error), scope.opener) : error
+  if (scope instanceof CallScope) return explainCancel(scope.explain(error), scope.opener)
+  return sendObservers.get(scope)?.explain(error) ?? error
 }
 
 /** A service or a pool would take the failure of an interceptor's own call for that of this call, and send it again. */
@@ -116,9 +134,13 @@ function interceptorError(cause: unknown, functionId: string, wasSent: boolean):
   return new GreenroomError('INTERCEPTOR_FAILED', `${what}: ${describeError(cause)}`, { cause })
 }
 
+/** The calls whose `send` interceptors are running the code in this scope. */
+export function interceptedAround(scope: CancelScope): Pick<InterceptorScope, 'observer'>[] {
+  return scope.lineage().filter((one): one is InterceptorScope => one instanceof InterceptorScope && !one.isOver)
+}
+
 function checkDepth(functionId: string, scope: CancelScope): void {
-  const depth = scope.lineage().filter((one) => one instanceof InterceptorScope && !one.isOver).length
-  if (depth < MAX_INTERCEPTOR_DEPTH) return
+  if (interceptedAround(scope).length < MAX_INTERCEPTOR_DEPTH) return
   const cure = `a send interceptor also wraps its own calls: let it return next() at once for ${functionId}`
   throw new LimitExceeded('MAX_INTERCEPTOR_DEPTH', cure)
 }

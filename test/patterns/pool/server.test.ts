@@ -181,6 +181,19 @@ describe('priority', () => {
     })
   })
 
+  test('gives an urgent map all slots, also if the queue is half full', async () => {
+    await withPool({ maxQueue: 8, concurrency: 3 }, async (pool) => {
+      const others = ['long', 'long', 'long', 0, 1, 2, 3].map((key) => pool.run(hold, key))
+      await untilStarted('long')
+      const mapped = Array.fromAsync(pool.map(hold, Array(3).fill('urgent'), { priority: 1 }))
+      seen.released.add('long')
+      await eventually('three more have started', () => seen.started.length >= 6)
+      seen.released.add('urgent')
+      await Promise.all([mapped, ...others])
+      expect(seen.started.slice(3, 6)).toEqual(Array(3).fill('urgent'))
+    })
+  })
+
   test('puts a retry back at the front of its own priority, also into a full queue', async () => {
     await withPool({ maxQueue: 2 }, async (pool) => {
       const retried = pool.with({ retry: 'idempotent' }).run(hold, 'long')
