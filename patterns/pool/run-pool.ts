@@ -76,8 +76,11 @@ function poolView(scheduler: Scheduler, options: Layered<PoolTaskOptions>): Pool
     },
     run<F extends AnyFunction>(fn: F, ...args: Parameters<F>) {
       const exposed = exposedFunction(fn)
-      if (exposed.kind === 'stream') return submitStream(scheduler, exposed.id, args, options) as PoolResult<F>
-      return withIterationError(exposed, scheduler.submit(new PoolTask(exposed.id, args, options))) as PoolResult<F>
+      const result =
+        exposed.kind === 'stream'
+          ? submitStream(scheduler, exposed.id, args, options)
+          : withIterationError(exposed, scheduler.submit(new PoolTask(exposed.id, args, options)))
+      return result as PoolResult<F>
     },
     map: (fn, inputs, given) => poolMap('pool.map', scheduler, options, fn, inputs, given),
     mapSettled: (fn, inputs, given) => poolMap('pool.mapSettled', scheduler, options, fn, inputs, given),

@@ -34,7 +34,7 @@ test('a send that outlasts the grace period costs no worker', async () => {
   await withPool({}, async (pool) => {
     const worker = await pool.run(workerId)
     {
-      using _slow = intercept({ send: (_call, next) => next().finally(() => delay(800)) })
+      using _slow = intercept({ send: (_call, next) => Promise.allSettled([next()]).then(() => delay(800)) })
       const limited = pool.with({ timeoutMs: 50, graceMs: 500 })
       await failureOf(limited.run(hold, 'never'))
       await failureOf(limited.run(echo, 1))
