@@ -7,6 +7,7 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { ignoreUnhandledCancellations } from './process-signals.ts'
 import { loadRootConfig } from './root-config.ts'
 import { startRoot } from './start-root.ts'
+import { joinedActors } from '../../rpc/functions/intercept.ts'
 
 /** An actor that is embedded in a service. Disposing of it calls {@link leave}. */
 export interface JoinedMesh extends AsyncDisposable {
@@ -76,6 +77,7 @@ export async function joinMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
   // `leave()`.
   scope.onCancel((reason) => queueMicrotask(() => left.resolve(stop(runtime, reason))))
   const leave = async (): Promise<void> => {
+    joinedActors.delete(actor)
     await (runtime.drain.isWanted ? runtime.drain.run() : runtime.drain.flush())
     await runtime.stop('the service left the mesh')
     await left.promise
@@ -89,6 +91,7 @@ export async function joinMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
 
 /** The stop cancels whatever served calls have left behind, such as a sleep. That must not end the service's process. */
 async function stop(runtime: ActorRuntime, reason: Cancelled): Promise<Cancelled> {
+  joinedActors.delete(runtime.actor)
   const unlisten = ignoreUnhandledCancellations()
   try {
     await runtime.stop(reason)

@@ -79,3 +79,10 @@ test('tasks that a pool would batch keep their own request ids', async () => {
     expect(await askAll()).toEqual(ids)
   })
 })
+
+test('a check that is added while an actor leaves holds for the next one', async () => {
+  const leaving = (await joinMesh()).leave()
+  using _check = intercept(REFUSE)
+  await leaving
+  await expect(joinAndCall()).rejects.toThrow('refused')
+})
