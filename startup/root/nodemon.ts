@@ -10,7 +10,7 @@ import { hasSignals } from '../../node/system/platform.ts'
 const MAX_ANCESTORS = 8
 const PS_MS = 5_000
 /** The bare name could be the command of a sibling, as in `concurrently`. */
-const NODEMON = /\/\.?bin\/nodemon(\.js)?( |$)/
+const NODEMON = /\/\.?bin\/+nodemon(\.js)?( |$)/
 
 /** Whether nodemon restarts this process with SIGUSR2. Call it at the start: that signal kills a shell between the two. */
 export async function isRestartedBySigusr2(): Promise<boolean> {
