@@ -116,7 +116,7 @@ async function locateBootFile(): Promise<string | undefined> {
 
 async function bundleOf(library: string): Promise<string | undefined> {
   try {
-    const cache = join(library, 'node_modules', '.cache', 'greenroom')
+    const cache = join(library, 'node_modules', '.cache', 'greenroom-bundles')
     const folder = givenBundle(cache) ?? join(cache, fingerprint(library))
     const file = join(folder, 'boot.mjs')
     if (!existsSync(file)) await makeBundle(library, cache, folder)

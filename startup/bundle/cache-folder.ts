@@ -5,8 +5,6 @@ const { crc32 } = process.getBuiltinModule('node:zlib')
 
 /** The most files that a cache folder keeps. One version of the packages needs about ten. */
 const MAX_FILES = 32
-/** In `node_modules`, where watchers ignore names with a dot. `.cache` is often open to others, and is not ours to create. */
-const INSTALL_FOLDER = '.greenroom'
 const WRITABLE_BY_OTHERS = 0o022
 const STICKY = 0o1000
 const CHECKSUM_BYTES = 4
@@ -18,11 +16,7 @@ export const NO_CACHE_FOLDER = 'no cache folder is both writable and closed to o
  * write there could run code as this user, so a folder that is open to others is left out.
  */
 export function cacheFolders(bundle: string): { readonly all: string[]; readonly writable?: string } {
-  // The owner of the install can change our code anyway.
-  const owner = fs.statSync(bundle).uid
-  const path = installFolder(bundle)
-  // A link could lead through a folder that is open to others.
-  const own = open(path, (folder) => folder === path && isClosed(folder, owner, false))
+  const own = installFolder(bundle)
   if (own !== undefined && canWrite(own)) return { all: [own], writable: own }
   const user = open(userFolder(), isClosedPath)
   const all = [own, user].filter((folder) => folder !== undefined)
@@ -32,7 +26,13 @@ export function cacheFolders(bundle: string): { readonly all: string[]; readonly
 /** Uses the outermost `node_modules`, because an inner one is part of another package, or of pnpm's store. */
 function installFolder(bundle: string): string | undefined {
   const [modules] = /^.*?[\\/]node_modules(?=[\\/])/.exec(fs.realpathSync.native(bundle)) ?? []
-  return modules === undefined ? undefined : join(modules, INSTALL_FOLDER)
+  // The owner of the install can change our code anyway.
+  const owner = fs.statSync(bundle).uid
+  // A link could lead through a folder that is open to others.
+  const openIn = (parent: string | undefined, name: string): string | undefined =>
+    parent && open(join(parent, name), (folder) => folder === join(parent, name) && isClosed(folder, owner, false))
+  // Watchers ignore `.cache`, and no release ships it.
+  return openIn(openIn(modules, '.cache'), 'greenroom')
 }
 
 function userFolder(): string | undefined {

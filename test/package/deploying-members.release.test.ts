@@ -44,7 +44,10 @@ test.skipIf(whyNoNetwork() !== undefined)(
     expect(get('/library')).toMatch(/copies\/app-[^/]+\/node_modules\/greenroom\//)
     expect(get('/observed')).toBe('pool pool')
     expect(get('/parts')).toBe('dist')
-    await writeFiles(workspace, { 'app/node_modules/greenroom/dist/boot/compile-cache/of-a-later-run': '' })
+    await writeFiles(workspace, {
+      'app/node_modules/greenroom/dist/boot/compile-cache/of-a-later-run': '',
+      'app/node_modules/.cache/greenroom/of-a-later-run': '',
+    })
     expect(await hosts.greenroom('deploy', '.')).toContain('already runs')
 
     const load = await startProgram(new URL('fixtures/http-load.ts', import.meta.url), {

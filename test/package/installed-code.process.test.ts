@@ -66,6 +66,14 @@ test('coverage shows the branches that a program, a process and a thread never r
   expect(missed).toEqual([2, 2, 2])
 })
 
+test('a deploy leaves out the cache that running the command has filled', async () => {
+  writeFileSync(join(project, 'server.js'), "import 'greenroom'\n")
+  const plan = async (): Promise<string> =>
+    await execute(process.execPath, [join(dist, 'cli/index.js'), 'deploy', '.', '--dry-run'], project)
+  await plan()
+  expect(await plan()).not.toMatch(/\.cache|\.greenroom/)
+})
+
 // Security: Plant code in a cache
 test.skipIf(process.platform === 'win32')('a cache that other users can write is not read', async () => {
   // An updated package is linked into the cache. The stack then shows from where its code was loaded.
@@ -73,14 +81,16 @@ test.skipIf(process.platform === 'win32')('a cache that other users can write is
   const code = readFileSync(file, 'utf8')
   onTestFinished(() => writeFileSync(file, code))
   writeFileSync(file, `${code}\nconsole.log(new Error().stack.includes('/packages-') ? 'cache' : 'package')\n`)
-  const cache = join(project, 'node_modules/.greenroom')
-  const { mode } = statSync(cache)
+  const cache = join(project, 'node_modules/.cache/greenroom')
   const node = async (...args: string[]): Promise<string> =>
     await execute(process.execPath, args, project, { env: { XDG_CACHE_HOME: cache } })
 
   await node(join(dist, 'boot/link.mjs'))
   expect(await node('-e', "import('greenroom')")).toBe('cache\n')
-  onTestFinished(() => chmodSync(cache, mode))
-  chmodSync(cache, 0o777)
-  expect(await node('-e', "import('greenroom')")).toBe('package\n')
+  for (const folder of [cache, join(cache, '..')]) {
+    const { mode } = statSync(folder)
+    chmodSync(folder, 0o777)
+    const source = await node('-e', "import('greenroom')").finally(() => chmodSync(folder, mode))
+    expect(source).toBe('package\n')
+  }
 })

@@ -32,8 +32,8 @@ test.each(['writable', 'read-only'])(
     const project = await newProject()
     const home = mkdtempSync(join(tmpdir(), 'greenroom-host-'))
     onTestFinished(() => [project, home].forEach((folder) => rmSync(folder, { recursive: true, force: true })))
-    const own = join(project, 'node_modules/.greenroom')
-    if (install === 'read-only') writeFileSync(own, 'a file where the folder should be')
+    const own = join(project, 'node_modules/.cache/greenroom')
+    if (install === 'read-only') writeFileSync(join(own, '..'), 'a file where the folder should be')
     const recipe = randomUUID()
     await writeFiles(project, {
       'shop/package.json': '{"name":"shop","type":"module"}',

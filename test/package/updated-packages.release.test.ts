@@ -29,7 +29,7 @@ let home: string
 
 beforeAll(async () => {
   project = await newProject()
-  own = join(project, 'node_modules/.greenroom')
+  own = join(project, 'node_modules/.cache/greenroom')
   home = join(project, 'home')
   writeFileSync(join(project, 'main.js'), PROGRAM)
   appendFileSync(

@@ -59,7 +59,7 @@ async function edit(line: string, body: string, version: number): Promise<void> 
 
 async function watch(line: string): Promise<Program> {
   const [tool = '', ...words] = line.split(' ')
-  const [first = '', ...args] = tool === 'node' ? words : [join(project, 'node_modules/.bin', tool), ...words]
+  const [first = '', ...args] = tool === 'node' ? words : [`${project}/node_modules/.bin/${tool}`, ...words]
   const options = {
     listen: [`127.0.0.1:${await freePort()}`],
     metrics: `127.0.0.1:${await freePort()}`,
@@ -89,7 +89,7 @@ describe.each([
     ['run()', RUN],
     ['joinMesh()', line.startsWith('nest') ? JOIN_IN_NEST : JOIN],
   ])('reloads a program with %s, a child and open streams once for each edit', async (_how, body) => {
-    await rm(join(project, 'node_modules/.greenroom'), { recursive: true, force: true })
+    await rm(join(project, 'node_modules/.cache/greenroom'), { recursive: true, force: true })
     await edit(line, body, 1)
     const reader = await startWith(READER, {})
     const watcher = await watch(line)
@@ -121,6 +121,7 @@ test.each([
   ['prints the tree if a flag names another signal', 'nodemon --signal SIGTERM main.js', {}, 'clerk'],
   ['prints the tree if nodemon.json names another signal', 'nodemon main.js', { signal: 'SIGTERM' }, 'clerk'],
   ['otherwise restarts the program', 'nodemon main.js', {}, undefined],
+  ['restarts it also if a folder in PATH ends in a slash', '/nodemon main.js', {}, undefined],
 ])("under nodemon, a user's SIGUSR2 %s", async (_title, line, config, printed) => {
   await writeFiles(project, { 'nodemon.json': JSON.stringify(config) })
   onTestFinished(() => rm(join(project, 'nodemon.json')))
@@ -140,7 +141,7 @@ test.each([
   ['npx --yes pnpm@12.30.1 add', '.'],
   ['npm install --prefer-offline --global --prefix .', 'lib'],
 ])(
-  'after %s, a program, its child and the command write only into node_modules/.greenroom',
+  'after %s, a program, its child and the command write only into node_modules/.cache/greenroom',
   async (line, below) => {
     const [tool = '', ...args] = line.split(' ')
     const home = join(runtime.path, 'app')
@@ -154,12 +155,12 @@ test.each([
     await execute(process.execPath, ['node_modules/greenroom/dist/cli/index.js', 'actors', '-m', 'test'], cwd, { env })
     await stopAll(shop)
     const changed = await execute('find', ['node_modules', '-mindepth', '1', '-newer', 'main.js'], cwd)
-    expect(changed).toMatch(/\.greenroom\/library-\d+-child/)
+    expect(changed).toMatch(/\.cache\/greenroom\/library-\d+-child/)
     expect(
       changed
         .trim()
         .split('\n')
-        .filter((path) => !path.startsWith('node_modules/.greenroom')),
+        .filter((path) => !path.startsWith('node_modules/.cache')),
     ).toEqual([])
   },
   INSTALL_MS,

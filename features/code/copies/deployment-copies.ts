@@ -12,7 +12,8 @@ import { copyAddedFiles, fillCopy, refillCopy, restoreLeftovers } from './fill-c
 import { foldersOfVanishingAssets, keepAssets } from './kept-assets.ts'
 import * as notes from './notes.ts'
 import { PersistedData } from './persisted-data.ts'
-import { haveSameContent, isOwnCache, isRemade } from './remade-files.ts'
+import { isOwnCache } from '../format/own-cache.ts'
+import { haveSameContent, isRemade } from './remade-files.ts'
 
 /** The ending of a folder: a whole copy, the leftovers of a stopped one, or those of a release that never took over. */
 type Kind = '' | '.left' | '.failed'

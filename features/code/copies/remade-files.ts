@@ -8,18 +8,11 @@ import { exists } from './files.ts'
 /** A larger file is not compared with the next version's, and counts as left behind. @limit Internal */
 const MAX_COMPARED_BYTES = 32 * 1024 * 1024
 
-/** Releases before 0.7.0 write into their package. */
-const OWN_CACHE = /(?:^|\/)(?:node_modules\/\.greenroom|greenroom\/dist\/boot\/compile-cache)\//
 const CACHE = /(?:^|\/)(?:node_modules\/\.(?:cache|vite)|\.next\/cache)\/|\.tsbuildinfo$/
 /** Only tools write into these. `.next/standalone` is a whole application. */
 const TOOL_FOLDER = /^(?:.*\/)?\.(?:cache|next(?!\/standalone)|nuxt|svelte-kit|turbo|parcel-cache|prisma)(?=\/)/
 /** Compiled programs also keep data beside their code, so only code counts here. */
 const COMPILED = /(?:^|\/)(?:dist|build|out|generated|\.output)\/.*\.(?:[cm]?js|d\.[cm]?ts|map|css)$/
-
-/** Whether the project's own copy of greenroom has written this path. The user is never told of such files. */
-export function isOwnCache(path: string): boolean {
-  return OWN_CACHE.test(path)
-}
 
 /** Whether a path from the project's root is a cache, or build output whose folder the next copy has too. */
 export function isRemade(path: string, next: Copy | undefined): boolean {

@@ -4,6 +4,7 @@ import { readdirSync, realpathSync, statSync, type Stats } from 'node:fs'
 import { join, sep } from 'node:path'
 import { GreenroomError } from '../../../node/errors/errors.ts'
 import type { FileEntry } from '../format/manifest.ts'
+import { isOwnCache } from '../format/own-cache.ts'
 import { HASH_LENGTH, type Cache } from './cache.ts'
 import { pathIn } from './encode-trees.ts'
 import { pace, piecesOf } from './pace.ts'
@@ -11,8 +12,6 @@ import type { Globs } from './globs.ts'
 import { statOf, type Dependency } from './resolver.ts'
 import { isExecutable } from './snapshot.ts'
 
-/** Releases before 0.7.0 write here as they run, so that each command would make a new version. */
-const OWN_COMPILE_CACHE = join(sep, 'greenroom', 'dist', 'boot', 'compile-cache')
 /** The parts of greenroom's package that hold its manual, which no host needs. */
 const OWN_MANUAL = new Set(['docs', 'examples', 'bench', 'ARCHITECTURE.md', 'CHANGELOG.md', 'llms.txt'])
 
@@ -46,7 +45,7 @@ export async function packageFilesOf(
       await pace()
       const path = parent + sep + entry.name
       if (entry.name === '.git' || (parent === folder && entry.name === 'node_modules')) continue
-      if (path.endsWith(OWN_COMPILE_CACHE)) continue
+      if (isOwnCache(path)) continue
       if (name === 'greenroom' && parent === folder && OWN_MANUAL.has(entry.name)) continue
       if (entry.isDirectory()) folders.push(path)
       else if (entry.isFile()) add(path, statSync(path))

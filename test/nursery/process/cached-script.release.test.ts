@@ -36,7 +36,7 @@ describe('the compile cache of the boot script', () => {
     folder = join(project, 'node_modules/greenroom')
     mkdirSync(folder, { recursive: true })
     writeFileSync(join(folder, 'package.json'), '{"type":"module"}')
-    cache = join(project, 'node_modules/.greenroom')
+    cache = join(project, 'node_modules/.cache/greenroom')
     home = join(folder, 'home')
     for (const file of ['cached-script', 'cache-folder'])
       writeFileSync(
@@ -133,6 +133,7 @@ describe('the compile cache of the boot script', () => {
   })
 
   test('is kept per user when the install is read-only, and skipped when nothing is writable', async () => {
+    mkdirSync(join(cache, '..'))
     writeFileSync(cache, 'a file where the folder should be')
     expect(await boot('f0')).toBe('3')
     expect(readFileSync(cache, 'utf8')).toBe('a file where the folder should be')

@@ -48,7 +48,7 @@ async function probe(name: Probe, ...args: string[]): Promise<string> {
 describe('the bundle of a copy of the sources', () => {
   const project = fileURLToPath(new URL('../../..', import.meta.url))
   const copy = mkdtempSync(join(tmpdir(), 'greenroom-entry-'))
-  const cache = join(copy, 'node_modules', '.cache', 'greenroom')
+  const cache = join(copy, 'node_modules', '.cache', 'greenroom-bundles')
 
   beforeAll(() => {
     for (const part of [

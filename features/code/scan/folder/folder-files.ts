@@ -1,6 +1,7 @@
 import { lstatSync, readdirSync, readlinkSync, realpathSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join } from 'node:path'
 import { meshStateDirectory } from '../../../../discovery/admission/mesh-paths.ts'
+import { isOwnCache } from '../../format/own-cache.ts'
 import { MAX_MANIFEST_FILES } from '../../format/read-manifest.ts'
 import { isRepository } from '../git-ignores.ts'
 import type { LeftOut, Reasons } from '../left-out.ts'
@@ -161,7 +162,7 @@ export class FolderFiles {
     this.folders.add(folder)
     for (const name of readdirSync(folder).toSorted()) {
       const path = join(folder, name)
-      if (VERSION_CONTROL.has(name)) continue
+      if (VERSION_CONTROL.has(name) || isOwnCache(path)) continue
       // Packages are found through package.json, except those that a build has put into its output.
       if (name === 'node_modules' && !walk.endsWith('output')) continue
       const isIgnored = walk === 'output' ? this.#isPersisted(path) : this.#ignored.has(path)

@@ -255,6 +255,7 @@ describe('ignored build output', () => {
     ...packageAt('node_modules/pg', '1'),
     ...empty('.next/[externals]_node:fs._.js', '.next/cache/a', '.next/dev/a'),
     ...empty('.next/standalone/server.js', '.next/standalone/.env', '.next/standalone/node_modules/a/ca.pem'),
+    ...empty('.next/standalone/node_modules/.cache/greenroom/library-1'),
     '.next/node_modules/pg-1f': '-> ../../node_modules/pg',
   }
 
