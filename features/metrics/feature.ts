@@ -19,9 +19,9 @@ export interface MetricsFeatureOptions {
 export const prometheus: Feature<MetricsFeatureOptions, { readonly metrics?: EndpointAddress }> = {
   options: { metrics: option.string() },
   configure: ({ metrics }) => (metrics === undefined ? {} : { metrics: readEndpointAddress(metrics) }),
-  async start({ metrics }, { teardown }) {
+  async start({ metrics }, { options, teardown }) {
     if (metrics === undefined) return undefined
-    return (await import('./serve-metrics.ts')).metrics(metrics, teardown)
+    return (await import('./serve-metrics.ts')).metrics(metrics, teardown, options.startScope)
   },
 }
 

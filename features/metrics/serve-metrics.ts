@@ -1,8 +1,10 @@
+import { lookup } from 'node:dns/promises'
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
 import type { ActorVitals } from '../../nursery/events/actor-vitals.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { VITALS } from '../../nursery/events/builtins.ts'
 import { readVitalsOf } from '../../nursery/inspect/read-vitals.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -25,7 +27,11 @@ const ASKED_AT_ONCE = 16
  *
  * @throws GreenroomError `METRICS_ADDRESS` when the address cannot be bound
  */
-export async function metrics(address: EndpointAddress, teardown: Teardown): Promise<FeatureHooks> {
+export async function metrics(
+  address: EndpointAddress,
+  teardown: Teardown,
+  scope?: CancelScope,
+): Promise<FeatureHooks> {
   // Static imports would pull these packages into the bundle that every child loads.
   const [{ serveText }, { libp2pMetrics }, { prometheusText }, { FunctionBudget }] = await Promise.all([
     import('../../telemetry/endpoint.ts'),
@@ -36,7 +42,9 @@ export async function metrics(address: EndpointAddress, teardown: Teardown): Pro
   const up = Promise.withResolvers<ActorRuntime>()
   const libp2p = libp2pMetrics()
   const functions = new FunctionBudget()
-  const handover = address.port === 0 ? undefined : await Handover.take(`${address.host}:${address.port}`, teardown)
+  // `serveText` reports an unknown host.
+  const { address: ip } = await lookup(address.host).catch(() => ({ address: address.host }))
+  const handover = address.port === 0 ? undefined : await Handover.take(`${ip}:${address.port}`, teardown, { scope })
   const endpoint = await serveText(address, async () => {
     const runtime = await up.promise
     const { readings, silent } = await readTreeOf(runtime)

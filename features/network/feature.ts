@@ -110,12 +110,13 @@ export const relay: Feature<RelayFeatureOptions, SeedSettings & { readonly relay
 const FIXED_ADDRESS = /\/tcp\/[1-9]|^\/unix\//
 
 export const fixedPorts: Feature<object, RouteSettings> = {
-  async start({ isResident }, { options: { network }, teardown }) {
+  async start({ isResident, isRelayOff = false }, actor) {
+    const { network } = actor.options
     // The other programs of a machine need the resident root's port, and its lock keeps a second one from starting.
     if (isResident === true || typeof network?.listen !== 'object') return undefined
     const addresses = network.listen.filter((address) => FIXED_ADDRESS.test(address) && !isRelayed(address))
     if (addresses.length === 0) return undefined
-    return await (await import('./fixed-ports.ts')).fixedPorts(addresses, teardown)
+    return await (await import('./fixed-ports.ts')).fixedPorts(addresses, actor, isRelayOff)
   },
 }
 

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { EventEmitter, setMaxListeners } from 'node:events'
 import type { Socket } from 'node:net'
 import type { GossipSub } from '@libp2p/gossipsub'
-import type { Connection, Libp2p } from '@libp2p/interface'
+import type { Connection, Libp2p, Listener } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { bindMethods } from './bind-methods.ts'
@@ -39,7 +39,8 @@ import {
   type RenewalOptions,
   renewConnections,
 } from './connections/duplicate-connections.ts'
-import { nearbyAddresses, announcedAddresses } from './connections/announced-addresses.ts'
+import { isRelayed, withPeer } from './connections/multiaddrs.ts'
+import { listeningOf, nearbyAddresses, announcedAddresses } from './connections/announced-addresses.ts'
 import { skipProtocolWrites } from './libp2p-internals/skip-protocol-writes.ts'
 import { upgradeSocket } from './libp2p-internals/tcp-sockets.ts'
 import { HANDOFF_ACCEPTED } from './handoff/handoff-request.ts'
@@ -104,6 +105,7 @@ export interface Network extends CallingNetwork {
   nearby(): readonly string[]
   /** Frees one of the `listen` addresses, and listens on a free port instead. Connections stay open. */
   moveListener(address: string): Promise<void>
+  addListener(address: string): Promise<void>
   /** Only roots gossip. */
   readonly gossip: GossipSub | undefined
   /**
@@ -161,7 +163,15 @@ export async function startNetwork(given: NetworkOptions): Promise<Network> {
         ? []
         : mapper.addresses.map((one) => `${one}/p2p/${network.peerId}`)
     let dialledBack: DialBackClient | undefined
-    const foundAddresses = (): string[] => [...mapped(), ...(dialledBack?.found ?? [])]
+    let hasMoved = false
+    // After a move, the announced addresses lead to the port's next owner, and so must not hide the relayed ones.
+    const relayed = (): string[] =>
+      hasMoved
+        ? listeningOf(parts)
+            .filter(isRelayed)
+            .map((one) => withPeer(one, network.peerId))
+        : []
+    const foundAddresses = (): string[] => [...mapped(), ...relayed(), ...(dialledBack?.found ?? [])]
     return {
       ...network,
       addresses: () => announcedAddresses(node, parts.addressManager, foundAddresses()),
@@ -171,7 +181,9 @@ export async function startNetwork(given: NetworkOptions): Promise<Network> {
         // At the stop, it would remove the mapping of the port's next owner.
         await unmap()
         await moveListener(parts, address)
+        hasMoved = true
       },
+      addListener: async (address) => await parts.transportManager.listen([multiaddr(address)]),
       stop: async () => {
         direct.close()
         closing.abort(new Error('the actor is stopping'))
@@ -229,20 +241,20 @@ export async function startCallingNetwork(
 
 async function moveListener({ transportManager }: Services['parts'], address: string): Promise<void> {
   const free = address.startsWith(UNIX) ? LOOPBACK : address.replace(/\/tcp\/\d+/, '/tcp/0')
+  const listenersAt = (at: string): Listener[] =>
+    transportManager.getListeners().filter((listener) => listenAddresses.get(listener)?.equals(multiaddr(at)))
   // The new one comes first, because peers abort their connections to an IP address that an actor no longer lists.
-  await transportManager.listen([multiaddr(free)])
-  for (const listener of transportManager.getListeners())
-    if (listenAddresses.get(listener)?.equals(multiaddr(address)) === true) stopAccepting(listener)
+  if (listenersAt(free).length === 0) await transportManager.listen([multiaddr(free)])
+  for (const listener of listenersAt(address)) stopAccepting(listener)
 }
 
 async function startPortMapper(
   { portMapping = false, announce = [] }: NetworkOptions,
-  { transportManager }: Services['parts'],
+  parts: Services['parts'],
 ): Promise<PortMapper | undefined> {
   if (portMapping === false) return undefined
   const { PortMapper } = await import('./nat/port-mapper.ts')
-  const listening = (): string[] => transportManager.getListeners().flatMap((one) => one.getAddrs().map(String))
-  return outsideScopes(() => new PortMapper({ routers: portMapping, listening, announce }))
+  return outsideScopes(() => new PortMapper({ routers: portMapping, listening: () => listeningOf(parts), announce }))
 }
 
 function secretsOf({ secret }: Pick<NetworkOptions, 'secret'>): MeshSecrets {

@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError } from '../../node/errors/errors.ts'
-import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { type CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { runtimeDirectory } from '../../node/system/platform.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import type { Teardown } from './teardown.ts'
@@ -19,10 +19,14 @@ const BEGIN_LEAVING_MS = 3_000
 const RELEASE_MS = 10_000
 /** Starting roots that wait for one resource. Further ones are disconnected. @limit Internal */
 const MAX_WAITING = 8
+/** How often a draining root checks whether the port that it has left is free again. @limit Internal */
+const RECLAIM_MS = 500
 const POLL_MS = 20
 const LEAVING = Uint8Array.of(1)
 
 interface Wait {
+  /** Cancels the wait. */
+  readonly scope: CancelScope | undefined
   /** Milliseconds to wait for a holder that is leaving. */
   readonly ms?: number
   readonly onWait?: () => void
@@ -41,25 +45,24 @@ export class Handover {
   readonly #waiting = new Set<Socket>()
   #runtime: ActorRuntime | undefined
   #release: (() => Promise<void>) | undefined
-  #releasing: Promise<void> | undefined
+  #reclaim: (() => Promise<void>) | undefined
+  #reclaimTimer: NodeJS.Timeout | undefined
+  /** The release or the reclaim that is under way. */
+  #changing: Promise<void> | undefined
 
   /**
-   * Call it before opening the resource. It never fails: if the holder stays, the opening reports the conflict.
+   * Call it before opening the resource. It fails only by a cancel: if the holder stays, the opening reports the conflict.
    *
    * @param teardown must get the step that closes the resource after this call
    */
-  static async take(resource: string, teardown: Teardown, wait: Wait = {}): Promise<Handover> {
+  static async take(resource: string, teardown: Teardown, wait: Wait): Promise<Handover> {
     const handover = new Handover(resource)
     // Workers of node:cluster run side by side, and may share a port.
     if (process.getBuiltinModule('node:cluster').isWorker) return handover
     teardown.add(() => handover.#close())
-    try {
-      await askHolder(handover.#path, wait)
-      await once(handover.#server.listen({ path: handover.#path, exclusive: true }), 'listening')
-    } catch (error) {
-      // The holder stays, or a sandbox forbids such sockets.
-      areaLog('nursery').debug(`${resource} cannot be handed over: ${describeError(error)}`)
-    }
+    // An earlier version may reclaim the resource first, and is then asked too.
+    for (let asked = 0; !(await handover.#listen()) && asked < MAX_WAITING; asked++)
+      if (!(await askHolder(handover.#path, wait))) break
     return handover
   }
 
@@ -70,14 +73,30 @@ export class Handover {
     this.#server.on('error', () => {}).unref()
   }
 
-  /** @param release frees the resource early. Without it, the next version waits until this root has stopped. */
-  offer(runtime: ActorRuntime, release?: () => Promise<void>): void {
+  /**
+   * @param release frees the resource early. Without it, the next version waits until this root has stopped.
+   * @param reclaim opens it again, if the next version ends before this root
+   */
+  offer(runtime: ActorRuntime, release?: () => Promise<void>, reclaim?: () => Promise<void>): void {
     this.#runtime = runtime
     this.#release = release
+    this.#reclaim = reclaim
     runtime.atEnd(async () => {
       this.#release = undefined
-      await this.#releasing
+      this.#reclaim = undefined
+      clearTimeout(this.#reclaimTimer)
+      await this.#changing
     })
+  }
+
+  async #listen(): Promise<boolean> {
+    try {
+      await once(this.#server.listen({ path: this.#path, exclusive: true }), 'listening')
+      return true
+    } catch {
+      // Another root holds the resource, or a sandbox forbids such sockets.
+      return false
+    }
   }
 
   async #answer(socket: Socket): Promise<void> {
@@ -85,18 +104,32 @@ export class Handover {
     socket.once('close', () => this.#waiting.delete(socket))
     // A close event follows every error.
     socket.on('error', () => {}).resume()
-    const deadline = performance.now() + BEGIN_LEAVING_MS
+    // The starting root gives up first, because it takes a disconnect for a release.
+    const deadline = performance.now() + 2 * BEGIN_LEAVING_MS
     do {
       // Also at first, to notice a root that has given up while this one was blocked.
       await delay(POLL_MS, undefined, { ref: false })
       if (performance.now() > deadline) socket.destroy()
       if (socket.destroyed) return
-    } while (!this.#isLeaving())
+    } while (!this.#isLeaving() || this.#changing !== undefined)
     socket.write(LEAVING)
-    this.#releasing ??= this.#release?.().then(
-      () => this.#close(),
-      (error: unknown) => areaLog('nursery').warn(`a port was not left to the next version: ${describeError(error)}`),
-    )
+    if (this.#release !== undefined) this.#change(this.#release().then(() => this.#close()))
+  }
+
+  #change(work: Promise<void>): void {
+    this.#changing = work
+      .catch((error: unknown) =>
+        areaLog('nursery').warn(`a port was not passed between versions: ${describeError(error)}`),
+      )
+      .finally(() => {
+        this.#changing = undefined
+        if (this.#reclaim === undefined || this.#server.listening) return
+        this.#reclaimTimer = setTimeout(() => this.#change(this.#reclaimIfFree()), RECLAIM_MS)
+      })
+  }
+
+  async #reclaimIfFree(): Promise<void> {
+    if (await this.#listen()) await this.#reclaim?.()
   }
 
   #isLeaving(): boolean {
@@ -109,20 +142,26 @@ export class Handover {
   }
 }
 
-async function askHolder(path: string, { ms = RELEASE_MS, onWait }: Wait): Promise<void> {
+/** Returns whether the holder has left or died. */
+async function askHolder(path: string, { ms = RELEASE_MS, onWait, scope }: Wait): Promise<boolean> {
+  const options = { scopes: scope === undefined ? [] : [scope] }
   const socket = connect(path)
   // An error means that there is no holder, or that it has died.
   socket.on('error', () => {})
   const closed = new Promise<false>((resolve) => socket.once('close', () => resolve(false)))
   const leaving = new Promise<true>((resolve) => socket.once('data', () => resolve(true)))
-  if (await waitAtMost(BEGIN_LEAVING_MS, Promise.race([leaving, closed]))) {
-    onWait?.()
-    await waitAtMost(ms, closed)
+  try {
+    if (await waitAtMost(BEGIN_LEAVING_MS, Promise.race([leaving, closed]), options)) {
+      onWait?.()
+      await waitAtMost(ms, closed, options)
+    }
+  } finally {
+    socket.destroy()
   }
-  socket.destroy()
   // A killed holder leaves its socket's file.
   const isRefused = (socket.errored as NodeJS.ErrnoException | null)?.code === 'ECONNREFUSED'
   if (isRefused && path.startsWith('/')) await rm(path, { force: true })
+  return socket.readableEnded || socket.errored !== null
 }
 
 /** An abstract socket belongs to a network namespace, as a port does. */

@@ -8,6 +8,7 @@ import type { NetworkOptions } from '../../node/network/network-options.ts'
 import type { Network } from '../../node/network/network.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { CarrierStarter } from '../process/carriers.ts'
 import type { ActorSettings } from '../process/boot-message.ts'
@@ -40,6 +41,8 @@ export interface RuntimeOptions extends ActorSettings {
   readonly sharesProcess?: boolean | undefined
   /** Starts the carriers of children; default processes and threads. */
   readonly carriers?: CarrierStarter | undefined
+  /** Cancels a starting root's wait for its previous version. */
+  readonly startScope?: CancelScope
   /** Whether the process exists only for this actor, so that a kill request may end it. */
   readonly ownsProcess?: boolean | undefined
   readonly isThread?: boolean | undefined

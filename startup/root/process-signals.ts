@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { inspect } from 'node:util'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isAnyCancellationError, isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, describeError } from '../../node/errors/errors.ts'
 import { areaLog, warnOfSlowness } from '../../node/actor/log.ts'
@@ -29,6 +30,8 @@ export class ProcessSignals {
   #runtime: ActorRuntime | undefined
   #showing = false
   readonly #isUnderNodemon = isRestartedBySigusr2()
+  /** The scope of the root's start, which a terminating signal cancels too. */
+  readonly startScope: CancelScope = new CancelScope(currentScope())
   /** Whether the function given to `run` is still running. */
   isMainRunning = false
   readonly #onEnd = (signal: NodeJS.Signals): void => {
@@ -117,6 +120,7 @@ export class ProcessSignals {
 
   #cancel(): void {
     this.#reason = new Cancelled('the operating system', `${this.#received} was received`)
+    this.startScope.cancel(this.#reason)
     this.#runtime?.scope.cancel(this.#reason)
   }
 

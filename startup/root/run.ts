@@ -1,5 +1,5 @@
 import { noteBlockEnd } from '../../node/scopes/block-ends.ts'
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
@@ -56,7 +56,7 @@ export async function runChecked<T>(main: () => T | Promise<T>, options: RunOpti
   let runtime: ActorRuntime | undefined
   let thrown: unknown
   try {
-    runtime = await startRoot(await loadRootConfig(options, isResident), true)
+    runtime = await start(options, isResident, signals.startScope)
     signals.cancelOn(runtime)
     const root = runtime
     const { scope } = root
@@ -89,6 +89,19 @@ export async function runChecked<T>(main: () => T | Promise<T>, options: RunOpti
     unlisten()
     disown()
     await signals.release(thrown)
+  }
+}
+
+async function start(options: RunOptions, isResident: boolean, scope: CancelScope): Promise<ActorRuntime> {
+  const unsubscribe = onAbort(options.signal ? [options.signal] : [], () => scope.cancel())
+  try {
+    return await startRoot(await loadRootConfig(options, isResident), true, scope)
+  } catch (error) {
+    if (error === scope.reason) options.signal?.throwIfAborted()
+    throw error
+  } finally {
+    unsubscribe()
+    scope.close()
   }
 }
 

@@ -5,6 +5,7 @@ import { readKeptSeeds } from '../../discovery/seeds/address-book.ts'
 import { openVoteFile } from '../../discovery/shell/vote-file.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
+import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
 import { findSeeds, type MeshSeeds } from '../../features/joining/find-seeds.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -19,8 +20,13 @@ import type { SeedSettings } from '../../features/network/feature.ts'
  * Starts this process as a root: opens its mesh and boots the actor.
  *
  * @param ownsProcess whether the process exists only for this actor
+ * @param startScope cancels a wait for the previous version
  */
-export async function startRoot(config: RootConfig, ownsProcess = false): Promise<ActorRuntime> {
+export async function startRoot(
+  config: RootConfig,
+  ownsProcess = false,
+  startScope = currentScope(),
+): Promise<ActorRuntime> {
   // Runs only if the start fails. A running actor closes these itself.
   const rollback = new Teardown()
   const teardown = new Teardown()
@@ -28,7 +34,7 @@ export async function startRoot(config: RootConfig, ownsProcess = false): Promis
   try {
     const seeds = await findSeeds(config)
     const { files, ...access } = await openAccess(config, rollback)
-    const locks = await awaitLocks(config, files, teardown)
+    const locks = await awaitLocks(config, files, teardown, startScope)
     const votes = config.voteFile && (await openVoteFile(config.voteFile))
     rollback.add(() => votes?.close())
     const features: SeedSettings = { ...config.features, seeds }
@@ -42,11 +48,12 @@ export async function startRoot(config: RootConfig, ownsProcess = false): Promis
       depth: 0,
       ...(await seedsToAwait(config, seeds, files)),
       ownsProcess,
+      startScope,
       files,
       votes,
     }
     const runtime = await startRuntime(options, teardown)
-    locks?.offer(runtime)
+    for (const lock of locks) lock.offer(runtime)
     return runtime
   } catch (error) {
     await rollback.run()
@@ -58,10 +65,11 @@ async function awaitLocks(
   { actor, locks }: RootConfig,
   files: MeshFiles | undefined,
   teardown: Teardown,
-): Promise<Handover | undefined> {
-  if (files === undefined || locks.length === 0 || actor.sharesProcess === true) return undefined
+  scope: CancelScope,
+): Promise<Handover[]> {
+  if (files === undefined || locks.length === 0 || actor.sharesProcess === true) return []
   const { awaitPreviousVersion } = await import('./await-previous-version.ts')
-  return await awaitPreviousVersion(files.rendezvous, actor.name, locks, teardown)
+  return await awaitPreviousVersion(files.rendezvous, actor.name, locks, teardown, scope)
 }
 
 /**

@@ -17,14 +17,21 @@ import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
 import type { Program } from '../support/program.ts'
 import { releasedFixture } from '../support/released.ts'
-import { openOnly, resetConnections } from './support/firewall.ts'
-import { startMachines } from './support/machines.ts'
+import { closePorts, openOnly, resetConnections } from './support/firewall.ts'
+import { type Machines, startMachines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 
 /** Longer than a verdict takes in the profile `lan`. */
 const VERDICT_MS = 12_000
 
 expectNothingLeft()
+
+function starterOn(machines: Machines): (host: Host, file: URL | string, options: MeshOptions) => Promise<Program> {
+  const secret = { GREENROOM_SECRET_FILE: `${machines.directory}/secret` }
+  writeFileSync(secret.GREENROOM_SECRET_FILE, randomBytes(32).toString('hex'), { mode: 0o600 })
+  return async (host, file, options) =>
+    await startWith(file, options, { command: host.command, env: { ...machines.env(host), ...secret } })
+}
 
 test
   .skipIf(whyNoNetwork() !== undefined)
@@ -34,10 +41,7 @@ test
   async (setting) => {
     using machines = startMachines(4)
     const [one, two, three, four] = machines.hosts as [Host, Host, Host, Host]
-    const secret = { GREENROOM_SECRET_FILE: `${machines.directory}/secret` }
-    writeFileSync(secret.GREENROOM_SECRET_FILE, randomBytes(32).toString('hex'), { mode: 0o600 })
-    const start = async (host: Host, file: URL | string, options: MeshOptions): Promise<Program> =>
-      await startWith(file, options, { command: host.command, env: { ...machines.env(host), ...secret } })
+    const start = starterOn(machines)
     const join = [`${one.address}:4001`]
     const isRelayed = setting === 'relayed peers'
     const shop: MeshOptions = {
@@ -66,5 +70,45 @@ test
     await stopAll(cut)
     await expectWholeDrain(old, [reader, late])
     await stopAll(reader, late, next)
+  },
+)
+
+test.skipIf(whyNoNetwork() !== undefined).each(['runs', 'announces the same address', 'was killed and replaced'])(
+  'behind rejecting firewalls, peers of 0.6.0 keep and reach a draining tree whose next version %s',
+  { timeout: deadline(120_000) },
+  async (setting) => {
+    using machines = startMachines(3)
+    const [one, two, three] = machines.hosts as [Host, Host, Host]
+    const start = starterOn(machines)
+    openOnly(one, 4001, 'reject with tcp reset')
+    for (const host of [two, three]) closePorts(host, 'reject with tcp reset')
+    const join = [`${one.address}:4001`]
+    const shop = { listen: [':4001'], drainMs: 600_000, ...(setting.startsWith('announces') && { announce: join }) }
+
+    const old = await start(one, SHOP, shop)
+    await old.waitForLine('serving')
+    const local = await start(one, READER, {})
+    await untilLines(local, 'reads', 2)
+    await beginDrain(old)
+    if (setting === 'was killed and replaced') {
+      const failed = await start(one, SHOP, shop)
+      await failed.waitForLine('serving')
+      failed.kill()
+      await local.waitForLine('down shop')
+    }
+    const next = await start(one, SHOP, shop)
+    await next.waitForLine('serving')
+    const readers = [
+      await start(two, READER, { join }),
+      await start(three, await releasedFixture(READER, '0.6.0', ['jobs.ts']), { join }),
+    ]
+    for (const reader of readers) await untilLines(reader, 'reads', 4)
+    using _reset = resetConnections(machines.network.router, one)
+    await delay(VERDICT_MS)
+    for (const reader of readers) expect(linesOf(reader, 'down')).toEqual([])
+    local.endInput()
+    for (const reader of readers) expect(await reader.waitForLine('down shop')).toBe('down shop left')
+    await old.waitForExit()
+    await stopAll(local, ...readers, next)
   },
 )

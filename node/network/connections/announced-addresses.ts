@@ -28,12 +28,15 @@ export function announcedAddresses(
 }
 
 /** The addresses for processes on this machine, including listen addresses that `announce` hides from others. */
-export function nearbyAddresses(node: Libp2p, { addressManager, transportManager }: Libp2pComponents): string[] {
-  const listening = transportManager.getListeners().flatMap((listener) => listener.getAddrs().map(String))
-  const own = listening
+export function nearbyAddresses(node: Libp2p, parts: Libp2pComponents): string[] {
+  const own = listeningOf(parts)
     .filter((address) => !isRelayed(address))
     .map((address) => `${address}/p2p/${node.peerId.toString()}`)
-  return inDialOrder([...new Set([...own, ...announcedAddresses(node, addressManager)])], localInterfaces())
+  return inDialOrder([...new Set([...own, ...announcedAddresses(node, parts.addressManager)])], localInterfaces())
+}
+
+export function listeningOf({ transportManager }: Libp2pComponents): string[] {
+  return transportManager.getListeners().flatMap((listener) => listener.getAddrs().map(String))
 }
 
 /** libp2p advertises a public address only after it has been verified. Our own listeners need no verification. */

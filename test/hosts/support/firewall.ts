@@ -12,8 +12,8 @@ export function whyNoFirewall(host: Host): string | undefined {
   return status === 0 ? undefined : `nftables does not work here: ${stderr.trim()}`
 }
 
-/** Drops all inbound traffic except replies and connections to `port`. */
-export function openOnly(host: Host, port: number): void {
+/** Blocks all inbound traffic except replies and connections to `port`. */
+export function openOnly(host: Host, port: number, verdict: Verdict = 'drop'): void {
   const { status, stderr } = nft(
     host,
     `table inet greenroom {
@@ -22,6 +22,7 @@ export function openOnly(host: Host, port: number): void {
         iif lo accept
         ct state established,related accept
         tcp dport ${port} accept
+        meta l4proto tcp ${verdict}
       }
     }\n`,
   )

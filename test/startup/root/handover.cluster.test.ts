@@ -1,5 +1,8 @@
+import { lookup } from 'node:dns/promises'
+import { once } from 'node:events'
+import { connect } from 'node:net'
 import { expect, test, vi } from 'vitest'
-import type { MeshOptions } from '../../../index.ts'
+import { joinMesh, type MeshOptions, moveOnAfter, run } from '../../../index.ts'
 import { freePort } from '../../deploy/site.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
@@ -88,4 +91,59 @@ test.each<[string, 'ended' | 'been killed', (port: number) => MeshOptions]>([
   await reader.waitForLine(`reads shop ${next.pid}`)
   await old.waitForExit()
   await stopAll(reader, next)
+})
+
+test('a draining root takes its port back from each next version that has ended', async () => {
+  const port = await freePort()
+  const listen = [`127.0.0.1:${port}`]
+  const { old, reader } = await startRead({ listen })
+  await beginDrain(old)
+  for (const signal of ['SIGINT', 'SIGKILL'] as const) {
+    const next = await startWith(SHOP, { listen })
+    await next.waitForLine('serving')
+    next.kill(signal)
+    await next.waitForExit()
+    await vi.waitFor(async () => await once(connect(port, '127.0.0.1').end().resume(), 'connect'), {
+      timeout: deadline(5_000),
+    })
+  }
+  reader.endInput()
+  await reader.waitForLine(`finished shop ${old.pid}`)
+  await old.waitForExit()
+  expect(old.stderr).toEqual(QUIET)
+  await stopAll(reader)
+})
+
+test('the next version takes a port for another transport, and under another name of its host', async () => {
+  const [port, metrics, { address, family }] = [await freePort(), await freePort(), await lookup('localhost')]
+  const { old, reader } = await startRead({ listen: [`127.0.0.1:${port}`], metrics: `localhost:${metrics}` })
+  await beginDrain(old)
+  const host = family === 6 ? `[${address}]` : address
+  const next = await startWith(SHOP, { listen: [`ws://127.0.0.1:${port}`], metrics: `${host}:${metrics}` })
+  await next.waitForLine('serving')
+  await expectWholeDrain(old, [reader])
+  await stopAll(reader, next)
+})
+
+test('the next version waits for the one lock that it shares, until a signal or a cancel', async () => {
+  const { old, reader } = await startRead({ identity: 'kept' })
+  await beginDrain(old)
+  const options = { mesh: 'test', name: 'shop', identity: 'kept', allowCode: true } as const
+  for (const [signal, code] of [
+    ['SIGINT', 130],
+    ['SIGTERM', 143],
+  ] as const) {
+    const next = await startWith(SHOP, options)
+    const waiting = await next.waitForLine(/waiting .* kept identity$/)
+    next.kill(signal)
+    expect(await next.waitForExit()).toEqual({ code, signal: null })
+    expect(next.stderr).toEqual([waiting])
+  }
+  await expect(run(() => {}, { ...options, signal: AbortSignal.timeout(500) })).rejects.toMatchObject({
+    name: 'TimeoutError',
+  })
+  await moveOnAfter(500, async () => await joinMesh(options))
+  reader.endInput()
+  await old.waitForExit()
+  await stopAll(reader)
 })
