@@ -183,8 +183,8 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
     if (id.length > MAX_FUNCTION_ID)
       throw new InvalidArgument(`'${id.slice(0, 64)}…' has more than ${MAX_FUNCTION_ID} characters`)
     const former = exposed.get(name)
-    // Only another copy of the module, or another instance of the function, may use a name again.
-    if (former !== undefined && former.meta === meta && !isSameCode(former.declared, call))
+    // A name may be used again by another copy or instance, or after an actor has served it, as by the next test's fake.
+    if (former !== undefined && former.meta === meta && !owned.has(former) && !isSameCode(former.declared, call))
       throw new InvalidArgument(
         `${id} is exposed as both ${nameOf(former.declared)} and ${nameOf(call)}: give one of them another name`,
       )

@@ -75,6 +75,13 @@ test('one actor refuses two objects under one id', async () => {
   await expect(mesh.startActor('both', { modules })).rejects.toThrow(/billing#\w+ of two objects/)
 })
 
+test('each test can serve its own fake under one id', async () => {
+  for (const fake of [() => 'paid', () => 'declined']) {
+    await using mesh = await openTestMesh({ modules: [expose(import.meta, { fake }, 'fakes')], groups: ['fakes'] })
+    expect(await mesh.act(() => service('fakes').call('fakes#fake'))).toBe(fake())
+  }
+})
+
 test('a root serves methods that it exposes after its start, if it has their namespace', async () => {
   await using mesh = await openTestMesh()
   const late = await mesh.startActor('late', { modules: [expose(import.meta, {}, 'late-billing')] })
