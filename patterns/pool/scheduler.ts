@@ -230,7 +230,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
 
   #admit({ hasStreams, options, scope }: PoolTask): void {
     this.assertOpen()
-    if (mayIntercept && interceptedAround(scope).some(({ observer }) => this.#calls.has(observer as WorkerCall)))
+    if (mayIntercept() && interceptedAround(scope).some(({ observer }) => this.#calls.has(observer as WorkerCall)))
       throw new InvalidArgument(
         `a send interceptor holds a worker of pool '${this.#settings.name}', so a task for that pool could wait forever: use another pool or actor`,
       )

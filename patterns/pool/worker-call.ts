@@ -153,7 +153,7 @@ export class WorkerCall implements TaskHolder, SendObserver {
     }
     const { functionId, args, onStream } = this.tasks[0]!
     this.armTimeout()
-    if (mayIntercept) sendObservers.set(this.scope, this)
+    if (mayIntercept()) sendObservers.set(this.scope, this)
     if (onStream === undefined) return [await portal.call(functionId, ...args)]
     return [await onStream(portal.stream(functionId, ...args))]
   }

@@ -345,7 +345,7 @@ export class Callee {
       const wrapped = debugHooks?.wrap(exposed) ?? exposed
       if (this.#held !== undefined && !isBuiltin(functionId))
         return this.#afterHold(this.#held.promise, wrapped, kind, peer)
-      return mayIntercept ? this.#intercepted(wrapped, functionId, kind, peer) : wrapped
+      return mayIntercept() ? this.#intercepted(wrapped, functionId, kind, peer) : wrapped
     }
     this.#options.stats.callsRefused += 1
     if (kind === 'stream')

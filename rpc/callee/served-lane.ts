@@ -296,7 +296,7 @@ export class ServedLane {
     if (served === 'everyone' || (served === 'own tree' && this.#peerAuth.sameTree)) scope = CancelScope.beside(scope)
     const span = tracing === undefined && trace === undefined ? undefined : this.#spanOf(functionId, kind, trace)
     const task = new Task(scope, id, functionId, this.#peer, span)
-    if (mayIntercept && this.#dispatcher.guests !== undefined) forwardedTasks.add(task)
+    if (mayIntercept() && this.#dispatcher.guests !== undefined) forwardedTasks.add(task)
     if (timeoutMs > 0) task.arm(timeoutMs, this.#dispatcher.self)
     this.hasUserCalls ||= builtins.runsUserCode(functionId)
     this.#dispatcher.began(task)

@@ -444,7 +444,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
         noteInterrupted(scope.reason, this.#calling(functionId))
         return scope.checkpoint()
       }
-      const intercepted = mayIntercept ? this.#intercepted(functionId, 'value', args, scope) : undefined
+      const intercepted = mayIntercept() ? this.#intercepted(functionId, 'value', args, scope) : undefined
       const lane = intercepted === undefined ? this.#laneNow(args) : undefined
       const work = isListed ? scope.work : undefined
       if (lane === undefined) return this.#callInSteps(functionId, args, work, intercepted)

@@ -54,8 +54,12 @@ const byActor = new WeakMap<Actor, Set<InterceptOptions>>()
 export const joinedActors: WeakSet<Actor> = new WeakSet()
 /** Those that were added outside any actor. */
 const ofProcess = new Set<InterceptOptions>()
+let hasIntercepted = false
+
 /** False until this process calls `intercept`. Hot paths check it first. */
-export let mayIntercept = false
+export function mayIntercept(): boolean {
+  return hasIntercepted
+}
 
 /**
  * Wraps the calls that this actor sends and serves, until the result is disposed or the actor ends. Outside any
@@ -87,7 +91,7 @@ export function intercept(options: InterceptOptions): Disposable {
   if (actor !== undefined) byActor.set(actor, all)
   const added = { send: send?.bind(options), serve: serve?.bind(options) }
   all.add(added)
-  mayIntercept = true
+  hasIntercepted = true
   return { [Symbol.dispose]: () => void all.delete(added) }
 }
 
@@ -105,7 +109,7 @@ export function interceptorsFor(
   functionId: string,
   scope: CancelScope,
 ): Interceptor[] | undefined {
-  if (!mayIntercept) return undefined
+  if (!hasIntercepted) return undefined
   const actor = actorOf(scope)
   if (actor === undefined || isBuiltin(functionId) || durableFunctions.has(functionId)) return undefined
   const all = [...ofProcess, ...(byActor.get(actor) ?? [])]
