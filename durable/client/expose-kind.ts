@@ -4,7 +4,7 @@ import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
 import { noteServedKey } from '../../rpc/callee/task.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
-import { type AnyFunction, expose, type ExposedModule } from '../../rpc/functions/exposed.ts'
+import { type AnyFunction, durableFunctions, expose, type ExposedModule } from '../../rpc/functions/exposed.ts'
 import { installCopy, keepsServedCopy, noteCopy } from '../../rpc/functions/module-copies.ts'
 import { COUNT_OPTIONS, LIST_OPTIONS, readAddress, readEraseOptions, REQUEST_OPTIONS } from '../kind/address.ts'
 import { checkFilter } from '../kind/check-filter.ts'
@@ -16,7 +16,6 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { trackCall } from '../../node/scopes/open-work.ts'
 import { listing } from '../../rpc/streams/watcher.ts'
 import { Handle, loadClient } from './handle.ts'
-import { durableFunctions } from '../../rpc/functions/intercept.ts'
 
 export interface ExposedKind {
   /** A copy, which the caller may extend. */

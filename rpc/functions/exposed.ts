@@ -1,7 +1,7 @@
 import { inspect, types } from 'node:util'
 import { areaLog } from '../../node/actor/log.ts'
 import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
-import { callingCopy, keepsServedCopy, logReplacement, noteCopy } from './module-copies.ts'
+import { callingCopy, keepsServedCopy, logIfServed, noteCopy } from './module-copies.ts'
 import { readSchemas, withSchemas } from './module-schemas.ts'
 import type { StandardSchema } from './standard-schema.ts'
 import { packagePath } from './package-path.ts'
@@ -99,6 +99,9 @@ type SentArguments<Fn> = Fn extends (...args: infer Args) => unknown
 export const BUILTIN_NAMESPACE = 'greenroom'
 /** Maximum characters in `namespace#name`. */
 export const MAX_FUNCTION_ID = 512
+
+/** The ids of the functions that entities and workflows expose. They carry a protocol, and pass no interceptor. */
+export const durableFunctions: Set<string> = new Set()
 
 const AsyncGeneratorFunction = async function* () {}.constructor
 const byFunction = new WeakMap<AnyFunction, CalledFunction>()
@@ -213,16 +216,21 @@ function warnOfMethods(namespace: string, functions: object): void {
 function install({ namespace, url }: ExposedModule, entries: ReadonlyMap<string, KnownFunction>): void {
   const { functions } = byNamespace.get(namespace)!
   const own = ownInstances.current
-  let replacement: string | undefined
+  let notice: string | undefined
   for (const [name, entry] of entries) {
     const former = functions.get(name)
     const isNewCopy = former !== undefined && former.copy !== entry.copy
-    if (isNewCopy && keepsServedCopy(namespace)) continue
+    if (isNewCopy && keepsServedCopy(namespace)) {
+      if (former.declared === entry.declared || !mayBeOfAnyCopy(entry) || durableFunctions.has(entry.id)) continue
+      idsWithInstances.add(entry.id)
+      notice = `'${namespace}' was exposed again with another { url }, so it counts as a copy of its module, and running actors keep what they serve. To replace a served object, pass one constant { url } to each expose`
+      continue
+    }
     if (former !== undefined && former.declared !== entry.declared) {
       if (isNewCopy)
-        replacement = `a new copy of ${url} has replaced the served '${namespace}', and has variables of its own. With NODE_ENV=production, the copy in 'modules' stays`
+        notice = `a new copy of ${url} has replaced the served '${namespace}', and has variables of its own. With NODE_ENV=production, the copy in 'modules' stays`
       else if (own !== undefined && exposedAs(entry.id) !== undefined)
-        replacement = `${entry.id} was exposed again, which replaces the served object. To serve two objects, give each its own namespace`
+        notice = `${entry.id} was exposed again, which replaces the served object. To serve two objects, give each its own namespace`
       if (!isNewCopy || isBound(entry)) idsWithInstances.add(entry.id)
       else idsWithInstances.delete(entry.id)
     }
@@ -231,7 +239,12 @@ function install({ namespace, url }: ExposedModule, entries: ReadonlyMap<string,
     functions.set(name, entry)
     byId.set(entry.id, entry)
   }
-  if (replacement !== undefined) logReplacement(namespace, replacement)
+  if (notice !== undefined) logIfServed(namespace, notice)
+}
+
+/** A plain `{ url }`, as under webpack, may be new for each call of `expose` or for each copy of the module. */
+function mayBeOfAnyCopy({ meta, copy }: KnownFunction): boolean {
+  return copy === meta && Object.getPrototypeOf(meta) !== null
 }
 
 function isBound({ declared }: KnownFunction): boolean {
@@ -247,27 +260,34 @@ function isSameCode(one: AnyFunction, other: AnyFunction): boolean {
 export function serveInstances(modules: readonly object[], scope: CancelScope): () => void {
   const entries = modules.flatMap((module) => byModule.get(module) ?? [])
   const served = new Map<string, KnownFunction | undefined>()
-  for (const { id } of modules.flatMap(instancesOfOthers)) {
+  const inherited = modules.flatMap(functionsOfOthers)
+  for (const { id } of inherited.filter((one) => isBound(one) || idsWithInstances.has(one.id))) {
     idsWithInstances.add(id)
     served.set(id, undefined)
   }
   for (const entry of entries) {
     const other = served.get(entry.id) ?? entry
-    if (other.declared !== entry.declared && (other.meta === entry.meta || isBound(entry)))
+    if (other.declared !== entry.declared && (other.copy === entry.copy || mayBeOfAnyCopy(entry) || isBound(entry)))
       throw new InvalidArgument(
         `modules has ${entry.id} of two objects: give each object its own namespace, as the third argument of expose`,
       )
     served.set(entry.id, entry)
     owned.add(entry)
   }
+  // An unbound function may come from a module that loads only once, so it stays served.
+  const unbound = inherited.find(({ id }) => !served.has(id))
+  if (unbound !== undefined)
+    areaLog('rpc').warn(
+      `an earlier actor has exposed ${unbound.id}, which this one now serves. If it belongs to that actor's object, expose a bound method instead`,
+    )
   return ownInstances.set(served, scope)
 }
 
-/** An empty module reserves a namespace for an object to come. Returns the methods that other actors have put there. */
-function instancesOfOthers(module: object): KnownFunction[] {
+/** An empty module reserves a namespace for an object to come. Returns the functions that other actors have put there. */
+function functionsOfOthers(module: object): KnownFunction[] {
   if (byModule.get(module)?.length !== 0) return []
   const { functions } = byNamespace.get((module as ExposedModule).namespace)!
-  return [...functions.values()].filter((one) => owned.has(one) && (isBound(one) || idsWithInstances.has(one.id)))
+  return [...functions.values()].filter((one) => owned.has(one))
 }
 
 /** Lets calls take `stub` for the function with this id. */

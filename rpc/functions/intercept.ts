@@ -5,6 +5,7 @@ import { readOptions } from '../../node/input/read-options.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { openTestMeshes } from '../../node/scopes/per-actor.ts'
 import { isBuiltin } from './define-builtin.ts'
+import { durableFunctions } from './exposed.ts'
 
 /** Results of `intercept` that are not disposed, in one actor or outside any. One more throws. @limit Calls */
 const MAX_INTERCEPTORS = 64
@@ -42,9 +43,6 @@ export interface InterceptOptions {
   /** Wraps each call that this actor serves. Default: none. */
   readonly serve?: Interceptor | undefined
 }
-
-/** The ids of the functions that entities and workflows expose. They carry a protocol, and pass no interceptor. */
-export const durableFunctions: Set<string> = new Set()
 
 /** The calls of guests and pages that a gateway forwards. Its own `meta`, such as a token, must not go with them. */
 export const forwardedTasks: WeakSet<CancelScope> = new WeakSet()

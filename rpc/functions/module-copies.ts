@@ -38,8 +38,8 @@ export function installCopy(module: object): void {
   installsByModule.get(module)?.()
 }
 
-/** Logs that a new copy or object has taken over from one that an actor serves. Tests do that on purpose. */
-export function logReplacement(namespace: string, message: string): void {
+/** Logs what has become of a new copy or object of a served namespace. Tests replace those on purpose. */
+export function logIfServed(namespace: string, message: string): void {
   if (servingActors.has(namespace) && process.env['NODE_ENV'] !== 'test') logProgress('rpc', message)
 }
 

@@ -28,7 +28,8 @@ test('in production the copy in modules is served, whenever the others load', as
   const { act, log } = await serve(server.modules)
   for (const copy of [before, between, load('after')])
     expect(await act(copy.askAll)).toEqual(['server', 'server', 'server'])
-  expect(log.join()).not.toContain('copied-')
+  // Only plain functions may belong to another object of the same copy.
+  expect(log.join().match(/copied-\w+' was exposed again|copied-/g)).toEqual(["copied-functions' was exposed again"])
 })
 
 test('in production another copy can be served after the first actor has stopped', async () => {

@@ -1,4 +1,4 @@
-import { expect, expectTypeOf, test, vi } from 'vitest'
+import { expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
 import {
   broadcast,
   expose,
@@ -111,6 +111,39 @@ test("an actor with an empty module does not serve an earlier actor's object", a
     expect(await call()).toBe(`1 ${currency}`)
     await actor.leave()
   }
+})
+
+/** Exposes an object as a bundled module would: with a wrapper, and a new `{ url }`. */
+function wrap(currency: string, namespace: string) {
+  const billing = new Billing(currency)
+  return expose({ url: import.meta.url }, { charge: (amount: number) => billing.charge(amount) }, namespace)
+}
+
+test('wrappers of two objects under one id are refused', async () => {
+  await using mesh = await openTestMesh()
+  const modules = [wrap('EUR', 'twice'), wrap('USD', 'twice')]
+  await expect(mesh.startActor('a', { modules })).rejects.toThrow('twice#charge of two objects')
+})
+
+test('in production each actor serves the wrapper in its modules', async () => {
+  vi.stubEnv('NODE_ENV', 'production')
+  onTestFinished(() => void vi.unstubAllEnvs())
+  await using mesh = await openTestMesh()
+  const first = await mesh.startActor('a', { modules: [wrap('EUR', 'wrapped')] })
+  const second = await mesh.startActor('b', { modules: [wrap('USD', 'wrapped')] })
+  expect(await first.portal.call('wrapped#charge', 1)).toBe('1 EUR')
+  expect(await second.portal.call('wrapped#charge', 1)).toBe('1 USD')
+})
+
+test("an actor with an empty module warns that it serves an earlier actor's wrapper", async () => {
+  await using mesh = await openTestMesh()
+  const modules = [expose(import.meta, {}, 'inherited')]
+  const first = await mesh.startActor('a', { modules })
+  await first.act(() => wrap('EUR', 'inherited'))
+  await first.leave()
+  using write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  await mesh.startActor('b', { modules })
+  expect(String(write.mock.calls)).toContain('an earlier actor has exposed inherited#charge')
 })
 
 test('expose warns that it leaves out the methods of an instance', () => {
