@@ -1,6 +1,7 @@
 // How the steps of a group settle: failures, shields, races, unawaited steps and steps of one name.
 // oxlint-disable typescript/no-misused-promises, typescript/await-thenable, unicorn/no-thenable
 import { setTimeout as delay } from 'node:timers/promises'
+import { runInThisContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
 import type { Flow } from '../../../index.ts'
 import { DAY, declare, gate, range, runAndReplay, serve, until } from './support.ts'
@@ -52,6 +53,9 @@ const library = {
       },
     }),
 }
+
+/** Compiles a function as part of a package. */
+const packaged = (code: string) => runInThisContext(code, { filename: '/node_modules/joins/index.min.js' })
 
 describe('a failure', () => {
   test("reaches the code before its wave's later successes, and before any further step", async () => {
@@ -218,6 +222,15 @@ describe('a race', () => {
     expect(ran).toEqual(['reserve', 'slow'])
   })
 
+  test.each([
+    'c=>new Promise((r,j)=>c.forEach(f=>f().then(r,j)))',
+    'c=>new Promise(r=>c.forEach(async f=>r(await f())))',
+    'c=>{let d=Promise.withResolvers();for(let p of c.map(f=>f()))Promise.resolve(p).then(d.resolve);return d.promise}',
+  ])('of a minified library gives the step that ended first: %s', async (code) => {
+    const program: Program = (step) => packaged(code)(['slow', 'quick'].map((name) => () => step(name)))
+    expect(await runAndReplay(witness().play(program))).toEqual(['quick', 'quick'])
+  })
+
   type Branch = () => Promise<unknown>
   const withTimeout = (work: Branch) => new Promise((resolve, reject) => void work().then(resolve, reject))
   test.each<[string, (branches: Branch[]) => Promise<unknown>]>([
@@ -225,6 +238,8 @@ describe('a race', () => {
       'timeouts around chains',
       (branches) => Promise.all(branches.map((branch) => withTimeout(() => branch().then(String)))),
     ],
+    ["a library's timeouts", packaged('c=>Promise.all(c.map(f=>new Promise((r,j)=>f().then(r,j))))')],
+    ["a library's all", packaged('(function all(c,n=2){return new Promise(r=>c.map(f=>f().then(()=>--n||r())))})')],
     ['a timeout around a join', (branches) => withTimeout(() => Promise.all(branches.map((branch) => branch())))],
     [
       'chains after a constructed promise',
