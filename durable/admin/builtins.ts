@@ -162,7 +162,8 @@ export const RUN_REPAIR = defineBuiltin({
 
 /**
  * Retries a run, from an operation unless that is null. A repeat with the same `id` changes nothing. Streams `[true]`,
- * `[false]` if nothing has failed, `[reason]` if it cannot go on, or [a refusal](#entities).
+ * `[false]` if nothing has failed, `[reason]` if it cannot go on, or [a refusal](#entities). With `takesWarning`,
+ * `[{ warning }]` may stand for `[true]`.
  *
  * @needs `end`, and `call WORKFLOW#$retry`; with `from` also `call WORKFLOW#$restart`
  */
@@ -177,6 +178,7 @@ export const RUN_RETRY = defineBuiltin({
     ['from', unchecked<string | null>()],
     ['ignoreCleanUp', isTrue],
     ['as?', unchecked<string>()],
+    ['takesWarning', isTrue],
   ],
   result: returns<Reply<RetryAnswer>>(),
 })
@@ -194,7 +196,16 @@ export const RUN_RETRY_WITH = defineBuiltin({
   result: returns<Reply<RetryAnswer>>(),
 })
 
-function retryNeeds([workflow, _key, _id, from, _ignoreCleanUp, _as, restartChildren]: readonly unknown[]): Need[] {
+function retryNeeds([
+  workflow,
+  _key,
+  _id,
+  from,
+  _ignoreCleanUp,
+  _as,
+  _takesWarning,
+  restartChildren,
+]: readonly unknown[]): Need[] {
   const repeats = from !== null || restartChildren === true
   return ['end', rightOfKind(workflow, 'retry'), ...(repeats ? [rightOfKind(workflow, 'restart')] : [])]
 }
@@ -205,7 +216,7 @@ export function streamRetry(
   { workflow, key, id, as }: { workflow: string; key: string; id: string; as?: string | undefined },
   { from, ignoreCleanUp = false, restartChildren = false, dryRun = false }: RetryFlags,
 ): AsyncIterable<Reply<RetryAnswer>> {
-  const args = [workflow, key, id, from ?? null, ignoreCleanUp, as] as const
+  const args = [workflow, key, id, from ?? null, ignoreCleanUp, as, true] as const
   if (!restartChildren && !dryRun) return askStream(portal, RUN_RETRY, ...args)
   return askStream(portal, RUN_RETRY_WITH, ...args, restartChildren, dryRun)
 }

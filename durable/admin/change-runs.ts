@@ -1,8 +1,9 @@
 // Retries or cancels the runs of a query, one request for each. It stores nothing itself, so it can simply be run again.
 import type { EntityFilter, EntityQuery } from '../kind/query-types.ts'
 import type { BulkReport } from '../kind/retry-options.ts'
+import type { RetryAnswer } from '../workflow/retry/retry-types.ts'
 
-/** The requests that a retry or cancel of many runs has open, and the refusals that it lists. @limit Internal, with LISTED_REFUSALS */
+/** The requests that a retry or cancel of many runs has open, and the refusals and warnings that it lists. @limit Internal, with LISTED_REFUSALS */
 const CHANGES_AT_ONCE = 32
 const LISTED_REFUSALS = 100
 
@@ -15,7 +16,7 @@ export interface BulkJob {
   readonly total: number
   readonly list: (query: EntityQuery) => AsyncIterator<{ readonly key: string }, void>
   /** Returns whether it has changed the run, or why it cannot. */
-  readonly change: (key: string) => Promise<boolean | string>
+  readonly change: (key: string) => Promise<RetryAnswer>
   readonly onProgress: (report: BulkReport) => void
 }
 
@@ -45,9 +46,13 @@ export async function changeRuns({ filter, total, list, change, onProgress }: Bu
   return { ...report, skipped: total - report.changed - report.refused }
 }
 
-function withAnswer(report: BulkReport, key: string, answer: boolean | string): BulkReport {
+function withAnswer(report: BulkReport, key: string, answer: RetryAnswer): BulkReport {
   if (answer === true) return { ...report, changed: report.changed + 1 }
   if (answer === false) return { ...report, skipped: report.skipped + 1 }
+  if (typeof answer === 'object') {
+    const warnings = [...(report.warnings ?? []), { key, reason: `it ${answer.warning}` }].slice(0, LISTED_REFUSALS)
+    return { ...report, changed: report.changed + 1, warnings }
+  }
   const refusals = [...report.refusals, { key, reason: answer }].slice(0, LISTED_REFUSALS)
   return { ...report, refused: report.refused + 1, refusals }
 }

@@ -30,8 +30,9 @@ const BULK_OPTIONS: OptionTypes<BulkOptions> = { ...COUNT_OPTIONS, onProgress: o
 
 export async function retryRun(run: WorkflowRun, options: RunRetryOptions): Promise<boolean> {
   const answer = await askRetry(run, readOptions('run.retry', options, RETRY_OPTIONS))
-  if (typeof answer === 'boolean') return answer
-  throw new GreenroomError('RETRY_REFUSED', describeRefusal(run, answer))
+  if (typeof answer === 'string') throw new GreenroomError('RETRY_REFUSED', describeRefusal(run, answer))
+  if (typeof answer === 'object') logWarning(run, `it ${answer.warning}`)
+  return answer !== false
 }
 
 export async function changeMany(act: BulkAct, workflow: Workflow, given: Options = {}): Promise<BulkReport> {
@@ -47,6 +48,7 @@ export async function changeMany(act: BulkAct, workflow: Workflow, given: Option
       changeRuns({ filter, total, list: (query) => workflow.list(query), change, onProgress }),
     )
     warnOfRefusals(workflow, report)
+    for (const { key, reason } of report.warnings ?? []) logWarning(workflow.get(key), reason)
     return report
   } catch (error) {
     throw scope.explain(error)
@@ -99,6 +101,10 @@ function warnOfRefusals(workflow: Workflow, { refused, total, refusals: [first] 
     areaLog('store').warn(
       `${refused} of ${total} runs were left as they are: ${describeRefusal(workflow.get(first.key), first.reason)}`,
     )
+}
+
+function logWarning({ workflow, key }: WorkflowRun, reason: string): void {
+  areaLog('store').warn(`the run ${JSON.stringify(key)} of ${workflow} is retried, and ${reason}`)
 }
 
 function describeRefusal({ workflow, key }: WorkflowRun, reason: string): string {

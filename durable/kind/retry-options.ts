@@ -45,4 +45,6 @@ export interface BulkReport {
   readonly refused: number
   /** The first 100 of those. */
   readonly refusals: readonly { readonly key: string; readonly reason: string }[]
+  /** The first 100 runs whose retry had to assume something, such as that a loop has skipped no item. Absent if none. */
+  readonly warnings?: readonly { readonly key: string; readonly reason: string }[]
 }

@@ -58,14 +58,16 @@ export const entityAdmin: Feature = {
       const { repairRun } = await import('./serve-runs.ts')
       return await repairRun(runtime, peer, { act, workflow, key, as })
     }),
-    serve(RUN_RETRY, async function* (runtime: ActorRuntime, peer, workflow, key, id, from, ignoreCleanUp, as) {
+    serve(RUN_RETRY, async function* (runtime: ActorRuntime, peer, ...args) {
+      const [workflow, key, id, from, ignoreCleanUp, as, takesWarning] = args
       const { serveRetry } = await import('./serve-runs.ts')
-      yield await serveRetry(runtime, peer, { workflow, key, id, from, ignoreCleanUp, as })
+      yield await serveRetry(runtime, peer, { workflow, key, id, from, ignoreCleanUp, as, takesWarning })
     }),
     serve(RUN_RETRY_WITH, async function* (runtime: ActorRuntime, peer, ...args) {
-      const [workflow, key, id, from, ignoreCleanUp, as, restartChildren, dryRun] = args
+      const [workflow, key, id, from, ignoreCleanUp, as, takesWarning, restartChildren, dryRun] = args
       const { serveRetry } = await import('./serve-runs.ts')
-      yield await serveRetry(runtime, peer, { workflow, key, id, from, ignoreCleanUp, as, restartChildren, dryRun })
+      const flags = { from, ignoreCleanUp, restartChildren, dryRun }
+      yield await serveRetry(runtime, peer, { workflow, key, id, as, takesWarning, ...flags })
     }),
     serve(RUN_PAUSE, async function* (runtime: ActorRuntime, peer, act, workflow, tenant, as, id) {
       const { servePause } = await import('./serve-runs.ts')

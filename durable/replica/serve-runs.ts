@@ -35,6 +35,8 @@ interface RepairRequest {
 interface RetryCall extends Omit<RepairRequest, 'act'>, Omit<RetryFlags, 'from'> {
   readonly id: string
   readonly from: unknown
+  /** Release 0.6.0 would take a warning for a refusal. */
+  readonly takesWarning: boolean
 }
 
 interface PauseRequest extends Pick<RepairRequest, 'workflow' | 'as'> {
@@ -85,7 +87,7 @@ export async function repairRun(runtime: ActorRuntime, peer: string, request: Re
 }
 
 export async function serveRetry(runtime: ActorRuntime, peer: string, request: RetryCall): Promise<Reply<RetryAnswer>> {
-  const { workflow, key, from, as, ...others } = request
+  const { workflow, key, from, as, takesWarning, ...others } = request
   if (from !== null && typeof from !== 'string') throw new InvalidArgument("'from' is an operation's name, or null")
   const { calls } = runsOf(runtime, workflow)
   const ref = refOf(kinds.get(workflow)!, key)
@@ -97,7 +99,8 @@ export async function serveRetry(runtime: ActorRuntime, peer: string, request: R
   if (retry.dryRun !== true)
     recordAct(runtime, peer, as, `${workflow}#$retry ${JSON.stringify(key)}${showFlags(retry)}`)
   try {
-    return [await untilCancelled(currentScope(), calls.callOnce(ref, '$retry', retry))]
+    const answer = await untilCancelled(currentScope(), calls.callOnce(ref, '$retry', retry))
+    return [typeof answer === 'object' && !takesWarning ? true : answer]
   } catch (error) {
     if (!(error instanceof StoreFailed)) throw error
     return storeRefusal(error)

@@ -54,7 +54,9 @@ function declare(declaration: Declaration) {
       )
       .option(
         '--dry-run',
-        name === 'retry' ? 'only says which runs would be refused, and why' : 'only says how many runs match',
+        name === 'retry'
+          ? 'only says which runs would be refused or warned of, and why'
+          : 'only says how many runs match',
       )
   const ofTenant = (name: string, description: string) =>
     sub(name, description, `greenroom runs ${name} encode`, `greenroom runs ${name} encode acme`)

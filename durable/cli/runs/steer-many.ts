@@ -57,7 +57,8 @@ export async function steerMany(act: BulkAct, workflow: string, options: RunsOpt
       throw error
     })
     await (output.json ? output.document({ workflow, act, ...report }) : output.line(showReport(done, report)))
-    if (!output.json) for (const line of showRefusals(report.refusals)) output.note(line)
+    const warnings = showReasons(report.warnings ?? []).map((line) => `warning: ${line}`)
+    if (!output.json) for (const line of [...showReasons(report.refusals), ...warnings]) output.note(line)
     if (report.refused > 0 && options.dryRun !== true) throw refusalOf(report)
   })
 }
@@ -144,7 +145,7 @@ function refusalOf({ refused }: BulkReport): Error {
 }
 
 /** One line for each reason, because runs that have met the same bug mostly share theirs. */
-function showRefusals(refusals: BulkReport['refusals']): string[] {
+function showReasons(refusals: BulkReport['refusals']): string[] {
   const byReason = [...Map.groupBy(refusals, ({ reason }) => reason)]
   return byReason.slice(0, SHOWN_REASONS).map(([reason, runs]) => {
     const keys = runs.slice(0, SHOWN_KEYS).map(({ key }) => showKey(key))

@@ -70,12 +70,14 @@ async function steer(
   return await withMesh(options, async (meshView, output) => {
     await requireWorkflow(meshView, workflow)
     const isEarly = act === 'signal' && (await isUnstarted(meshView, workflow, key))
-    const refusal =
+    const answer =
       act === 'retry'
-        ? refusalIn(await askRetry(meshView, workflow, key, options))
-        : await steerRun(meshView, act, { workflow, key }, ...args)
+        ? await askRetry(meshView, workflow, key, options)
+        : ((await steerRun(meshView, act, { workflow, key }, ...args)) ?? true)
+    const refusal = refusalIn(answer)
     if (refusal !== null)
       throw new CommandError('RUN_UNCHANGED', EXIT.failed, `${name} was left as it is, because ${visible(refusal)}`)
+    const warning = typeof answer === 'object' ? `it ${answer.warning}` : undefined
     if (output.json)
       await output.document({
         workflow,
@@ -83,8 +85,10 @@ async function steer(
         act,
         ...(options.dryRun && { dryRun: true }),
         ...(isEarly && { isEarly }),
+        ...(warning !== undefined && { warning }),
       })
     else if (options.dryRun === true) await output.line(`${name} would be retried`)
     else await output.line(`${name} ${isEarly ? KEPT_FOR_START : STEERED[act]}`)
+    if (!output.json && warning !== undefined) output.note(`warning: ${visible(warning)}`)
   })
 }

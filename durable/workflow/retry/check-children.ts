@@ -14,15 +14,16 @@ import type { ChildRetry, RetryRequest } from './retry-types.ts'
 const CHECK_CHILDREN_MS = 10_000
 const CHECKED_AT_ONCE = 32
 
-/** @throws RetryRefusal */
-export async function checkChildren(top: RunView, topPlan: Plan, { dryRun }: RetryRequest): Promise<void> {
+/** Returns a warning for the topmost run if its descendants have any. @throws RetryRefusal */
+export async function checkChildren(top: RunView, topPlan: Plan, { dryRun }: RetryRequest): Promise<string[]> {
   // `from` repairs one child at a time, which the refusal of another must not prevent.
-  if (dryRun !== true && topPlan.nurseries.some(({ goesBack }) => goesBack)) return
+  if (dryRun !== true && topPlan.nurseries.some(({ goesBack }) => goesBack)) return []
   const deadline = performance.now() + CHECK_CHILDREN_MS
   const pending = childrenOf(top, topPlan, '')
+  const warnings: string[] = []
   const check = async (child: Child): Promise<void> => {
     try {
-      for (const grandchild of await planAhead(child)) pending.push(grandchild)
+      for (const grandchild of await planAhead(child, warnings)) pending.push(grandchild)
     } catch (error) {
       if (!(error instanceof RetryRefusal)) throw error
       // Other refusals are left to the child, whose own replica may have the fix that this one lacks.
@@ -33,6 +34,8 @@ export async function checkChildren(top: RunView, topPlan: Plan, { dryRun }: Ret
     await Promise.all(pending.splice(0, CHECKED_AT_ONCE).map(check))
   if (pending.length > 0 && dryRun === true)
     throw new RetryRefusal(`a dry run has no time for ${pending.length} of its children, though no other would refuse`)
+  if (warnings.length <= 1) return warnings
+  return [warnings[0]!, `has more such warnings (${warnings.length - 1}), which the replicas log as the children go on`]
 }
 
 interface Child {
@@ -50,8 +53,8 @@ function childrenOf(parent: RunView, { starts, nurseries }: Plan, prefix: string
   })
 }
 
-/** Returns the child's own unfinished children. @throws RetryRefusal */
-async function planAhead({ name, parent, start, options }: Child): Promise<Child[]> {
+/** Returns the child's own unfinished children, and adds to `warnings`. @throws RetryRefusal */
+async function planAhead({ name, parent, start, options }: Child, warnings: string[]): Promise<Child[]> {
   const { host, now } = parent
   const kind = kinds.get(start.workflow)!
   const key = treePrefix(parent.kind.name, parent.self.key) + start.id
@@ -61,5 +64,7 @@ async function planAhead({ name, parent, start, options }: Child): Promise<Child
     throw new CleanedUp('it has been deleted, so its finished steps are unknown')
   if (!hasEnded(run) || run.begunAt === undefined || (run.status === 'done' && options.from === undefined)) return []
   const view = { kind, definition: kind.workflow!, host, now, path, run, self: { key } }
-  return childrenOf(view, await planChild(view, start.args, options), `${name}/`)
+  const plan = await planChild(view, start.args, options)
+  for (const text of plan.warnings ?? []) warnings.push(`has the child '${name}', which ${text}`)
+  return childrenOf(view, plan, `${name}/`)
 }

@@ -11,13 +11,16 @@ export interface RetryRequest extends RetryFlags {
   readonly isFromStart?: boolean
 }
 
-/** True if the run goes on, false if nothing of it has failed, or else why it cannot. */
-export type RetryAnswer = boolean | string
+/**
+ * True if the run goes on, false if nothing of it has failed, or else why it cannot. With a warning it goes on too, and the
+ * text is the rest of a sentence that begins with the run.
+ */
+export type RetryAnswer = boolean | string | { readonly warning: string }
 
 /** Returns null, or for an operator why nothing was done. */
 export function refusalIn(answer: RetryAnswer): string | null {
   if (answer === false) return 'nothing has failed: to run an ended one again, use --from or --from-start'
-  return answer === true ? null : answer
+  return typeof answer === 'string' ? answer : null
 }
 
 export interface ChildRetry extends RunRetryOptions {

@@ -22,9 +22,9 @@ const MAX_REFUSAL_LENGTH = 6_000
 export async function retry(row: RunRow, request: RetryRequest): Promise<RetryAnswer> {
   if (row.run.retryId === request.id) return true
   try {
-    const isRetried = hasEnded(row.run) ? await retryEnded(row, request) : retryOpen(row, request)
-    if (isRetried && request.dryRun !== true) row.run.retryId = request.id
-    return isRetried
+    const answer = hasEnded(row.run) ? await retryEnded(row, request) : retryOpen(row, request)
+    if (answer !== false && request.dryRun !== true) row.run.retryId = request.id
+    return answer
   } catch (error) {
     if (!(error instanceof RetryRefusal)) throw error
     return textOf(error.message)
@@ -69,7 +69,7 @@ function retryOpen(row: RunRow, { from, isFromStart, dryRun }: RetryRequest): bo
   return true
 }
 
-async function retryEnded(row: RunRow, request: RetryRequest): Promise<boolean> {
+async function retryEnded(row: RunRow, request: RetryRequest): Promise<Exclude<RetryAnswer, string>> {
   const { from, isFromStart } = request
   const { status, parent, successor, user, trace } = row.run
   if (status === 'done' && from === undefined && isFromStart !== true) return false
@@ -92,9 +92,9 @@ async function retryEnded(row: RunRow, request: RetryRequest): Promise<boolean> 
     return true
   }
   const plan = await planRetry(row, request)
-  await checkChildren(row, plan, request)
+  const warnings = (plan.warnings ?? []).concat(await checkChildren(row, plan, request))
   if (request.dryRun !== true) await applyPlan(row, plan, request)
-  return true
+  return warnings.length === 0 || { warning: textOf(warnings.join('. It also ')) }
 }
 
 /** Lets a child go on or begin again, or tells its parent why it cannot. */

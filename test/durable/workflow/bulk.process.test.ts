@@ -3,7 +3,7 @@ import { joinMesh } from '../../../index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { world } from './retry-support.ts'
+import { startAndFail, world } from './retry-support.ts'
 import { declare, range } from './support.ts'
 
 useRuntimeDir()
@@ -68,4 +68,23 @@ test('a reason that many runs share is printed once, and says that going back ch
   const { code, stderr } = await runs('retry', 'payroll', '--status', 'failed')
   expect(code).toBe(1)
   expect(stderr.match(/--ignore-clean-up.*new idempotency keys/g)).toHaveLength(1)
+})
+
+test("the command prints what a retry must assume of a child's loop, also in a dry run", async () => {
+  const { step, bug, broken } = world('b')
+  const loop = declare('loop', async (flow) => {
+    for (const customer of ['a', 'b']) {
+      bug(customer)
+      await step(flow, 'charge', customer)
+    }
+  })
+  const job = declare('job', (flow) => flow.nursery('all', (nursery) => nursery.start('one', loop)))
+  await using _ = await joinMesh({ mesh: 'shop', store: 'memory:', modules: [job, loop], logLevel: 'silent' })
+  await startAndFail(job.get('1'))
+  broken.clear()
+
+  const warning = expect.stringContaining("it has the child 'all#1/one', which goes on at 'charge#2'")
+  expect(await runs('retry', 'job', '--status', 'failed', '--dry-run')).toMatchObject({ code: 0, stderr: warning })
+  expect(JSON.parse((await runs('retry', 'job', '1', '--dry-run', '--json')).stdout)).toMatchObject({ warning })
+  expect(await runs('retry', 'job', '1')).toMatchObject({ code: 0, stderr: warning })
 })

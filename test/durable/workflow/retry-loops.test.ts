@@ -26,7 +26,7 @@ async function failAndFix(customer: string, { names = ['charge'], workers = 1, g
   const { act, log } = await serve([job])
   await act(() => startAndFail(job.get('1')))
   broken.clear()
-  return { act, log, done, run: () => job.get('1') }
+  return { act, log, done, job, run: () => job.get('1') }
 }
 
 test.each([{}, { names: ['load', 'charge'] }, { workers: 2 }])(
@@ -44,10 +44,21 @@ test('such a loop goes on from its next step if it is told to', async () => {
   expect(done).toEqual(CUSTOMERS)
 })
 
-test.each([1, 2])('a loop of %i workers that an error has ended goes on, and the log says where', async (workers) => {
-  const { act, run, done, log } = await failAndFix('c', { goesOn: false, workers })
-  await act(() => run().retry())
-  await act(() => run().result())
-  expect(done).toEqual(CUSTOMERS)
-  expect(log.join()).toMatch(/goes on at 'charge#3'/)
+test.each([1, 2])(
+  'a loop of %i workers that an error has ended goes on, and the caller is told where',
+  async (workers) => {
+    const { act, run, done, log } = await failAndFix('c', { goesOn: false, workers })
+    await act(() => run().retry())
+    await act(() => run().result())
+    expect(done).toEqual(CUSTOMERS)
+    expect(log.join()).toMatch(/is retried, and it goes on at 'charge#3'/)
+  },
+)
+
+test('the report of many retries has the warning', async () => {
+  const { act, job } = await failAndFix('c', { goesOn: false })
+  expect(await act(() => job.retry({ prefix: '1' }))).toMatchObject({
+    changed: 1,
+    warnings: [{ key: '1', reason: expect.stringContaining("goes on at 'charge#3'") }],
+  })
 })
