@@ -57,6 +57,8 @@ export type Command =
         | 'together'
         | 'bulk'
         | 'backlog'
+        | 'sizes'
+        | 'starts'
         | 'idle'
         | 'transaction'
         | 'replicas'

@@ -4,6 +4,7 @@ import type { Command } from '../driver.ts'
 import type { Measure, RowPlan, Target } from '../runner/measure.ts'
 import type { PairName } from '../runner/pair.ts'
 import type { StoreName } from './counters.ts'
+import { JOB_SIZES } from './jobs/loads.ts'
 import { whyNoRedis } from './jobs/redis.ts'
 
 type Line = [metric: string, name: string, unit: string, ...Target[]]
@@ -65,6 +66,16 @@ export const ENTITY_MEASURES: readonly Measure[] = [
   ]),
   measureJobs('bulk', whyNoRedis, besideQueues('jobs, enqueued 1,000 at a time and run', [], [], [])),
   measureJobs('backlog', whyNoRedis, besideQueues('jobs, draining a backlog', [], [], [])),
+  measureJobs(
+    'sizes',
+    () => undefined,
+    Object.keys(JOB_SIZES).map((size) => [size, `a job that ${size}, over the best batched queue`, '×']),
+  ),
+  measureJobs('starts', whyNoCpuTime, [
+    ['many', 'CPU time of a start in startMany', 'µs'],
+    ['single', '  of a single start', 'µs'],
+    ['times', '    over that', '×', atMost(0.8)],
+  ]),
   measureJobs('idle', () => undefined, [
     ['ours', 'an idle queue, from enqueue to start', 'ms'],
     ['graphile', '  graphile-worker', 'ms'],
@@ -189,11 +200,14 @@ function besideQueues(name: string, overBest: Target[], overDbos: Target[], over
     ['graphile', '  graphile-worker', 'jobs/s'],
     ['batched', '  graphile-worker, batched', 'jobs/s'],
     ['bullmqPostgres', '  BullMQ on PostgreSQL', 'jobs/s'],
+    ['bullmqPostgresGlobal', '    with a global limit', 'jobs/s'],
     ['dbos', '  DBOS', 'jobs/s'],
     ['bullmq', '  BullMQ on Redis', 'jobs/s'],
+    ['bullmqGlobal', '    with a global limit', 'jobs/s'],
     ['overBest', '    workflows over the best on PostgreSQL', '×', ...overBest],
     ['overDbos', '    over DBOS', '×', ...overDbos],
     ['overBullmq', '    over BullMQ on Redis', '×', ...overBullmq],
+    ['overBullmqGlobal', '    over that with a global limit', '×'],
   ]
 }
 

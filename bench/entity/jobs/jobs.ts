@@ -7,13 +7,22 @@ import type { LoadName } from './loads.ts'
 import type { OwnTurn } from './own-turn.ts'
 import type { RivalName } from './rival-queues.ts'
 
-const ON_POSTGRES: readonly RivalName[] = ['batched', 'boss', 'graphile', 'bullmqPostgres', 'dbos']
+const ON_POSTGRES: readonly RivalName[] = [
+  'batched',
+  'boss',
+  'graphile',
+  'bullmqPostgres',
+  'bullmqPostgresGlobal',
+  'dbos',
+]
 
 const COMPARISONS = {
   together: compareWithDeletion,
   bulk: () => compareRates('bulk'),
   backlog: () => compareRates('backlog'),
   idle: compareIdle,
+  sizes: compareJobSizes,
+  starts: () => takeTurn('own-turn.ts', 'starts'),
   transaction: () => takeTurn('transaction-turn.ts'),
   replicas: () => compareSizes('replicas', 1, 3),
   remote: () => compareSizes('remote', 1, 3),
@@ -31,12 +40,23 @@ async function compareWithDeletion(): Promise<Reading> {
 
 async function compareRates(load: LoadName): Promise<Reading> {
   const bullmq = await rivalValue(load, 'bullmq')
+  const bullmqGlobal = await rivalValue(load, 'bullmqGlobal')
   const ours = await ownValue(load)
   const rates: Record<string, number> = {}
   for (const rival of ON_POSTGRES) rates[rival] = await rivalValue(load, rival)
   const best = Math.max(...Object.values(rates))
   const ratios = { overBest: ours / best, overDbos: ours / rates['dbos']!, overBullmq: ours / bullmq }
-  return { ...rates, ...ratios, ours, best, bullmq }
+  return { ...rates, ...ratios, ours, best, bullmq, bullmqGlobal, overBullmqGlobal: ours / bullmqGlobal }
+}
+
+/** For each size of job, our rate over that of the faster batched queue. */
+async function compareJobSizes(): Promise<Reading> {
+  const batched = await takeTurn('rival-turn.ts', 'sizes', 'batched')
+  const ours = await takeTurn('own-turn.ts', 'sizes')
+  const boss = await takeTurn('rival-turn.ts', 'sizes', 'boss')
+  return Object.fromEntries(
+    Object.entries(ours).map(([size, rate]) => [size, rate / Math.max(batched[size]!, boss[size]!)]),
+  )
 }
 
 async function compareIdle(): Promise<Reading> {

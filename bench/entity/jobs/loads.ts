@@ -1,12 +1,14 @@
 // The loads that every queue gets.
 import { setTimeout as pause } from 'node:timers/promises'
+import type { Reading } from '../../driver.ts'
 import { median } from '../../timing/statistics.ts'
 import { AT_ONCE } from '../workflow-rivals.ts'
-import { allowJobs, nextJobs } from './work.ts'
+import { allowJobs, type JobSize, nextJobs, setJobSize } from './work.ts'
 
 export const JOBS: number = scaled(5_000)
-export const WARM_JOBS: number = scaled(3_000)
-const BULK_JOBS = scaled(1_000)
+/** Until about this many have run, V8 is still compiling. */
+export const WARM_JOBS: number = scaled(20_000)
+export const BULK_JOBS: number = scaled(1_000)
 const IDLE_JOBS = scaled(100)
 /** The rest before each job of an idle queue. */
 const IDLE_MS = 20
@@ -24,7 +26,18 @@ export interface Queue {
   analyze?(): Promise<unknown>
 }
 
-export const LOADS = { together, bulk, backlog, idle }
+/** Each takes a few seconds. */
+export const JOB_SIZES: Readonly<Record<string, JobSize & { readonly jobs: number }>> = {
+  'waits 1 ms': { waitMs: 1, jobs: 5_000 },
+  'waits 10 ms': { waitMs: 10, jobs: 5_000 },
+  'waits 30 ms': { waitMs: 30, jobs: 3_000 },
+  'waits 100 ms': { waitMs: 100, jobs: 1_000 },
+  'computes 1 ms': { computeMs: 1, jobs: 2_000 },
+  'computes 4 ms': { computeMs: 4, jobs: 1_000 },
+}
+
+/** Each warms its queue up first. */
+export const LOADS = { together: warmed(together), bulk: warmed(bulk), backlog: warmed(backlog), idle, sizes }
 export type LoadName = keyof typeof LOADS
 
 export function scaled(count: number): number {
@@ -64,14 +77,33 @@ export async function untilIdle(queue: Queue): Promise<void> {
   while (await queue.isBusy()) await pause(POLL_MS)
 }
 
-async function together(queue: Queue): Promise<number> {
-  return await jobsPerSecond(() => runJobs(queue, JOBS))
+/** Warms up with the load itself, because each load runs other code. */
+function warmed(load: (queue: Queue) => Promise<number>): (queue: Queue) => Promise<Reading> {
+  return async (queue) => {
+    for (let left = WARM_JOBS; left > 0; left -= JOBS) await load(queue)
+    return { value: await load(queue) }
+  }
 }
 
-async function bulk(queue: Queue): Promise<number> {
-  return await jobsPerSecond(async () => {
-    const allHaveRun = nextJobs(JOBS)
-    for (let left = JOBS; left > 0; left -= BULK_JOBS) await enqueueMany(queue, BULK_JOBS)
+export async function together(queue: Queue): Promise<number> {
+  return await jobsPerSecond(JOBS, () => runJobs(queue, JOBS))
+}
+
+/** The rate in bulk, for each size of job. */
+async function sizes(queue: Queue): Promise<Reading> {
+  await bulk(queue, WARM_JOBS)
+  const rates: Record<string, number> = {}
+  for (const [name, size] of Object.entries(JOB_SIZES)) {
+    setJobSize(size)
+    rates[name] = await bulk(queue, scaled(size.jobs))
+  }
+  return rates
+}
+
+async function bulk(queue: Queue, count = JOBS): Promise<number> {
+  return await jobsPerSecond(count, async () => {
+    const allHaveRun = nextJobs(count)
+    for (let left = count; left > 0; left -= BULK_JOBS) await enqueueMany(queue, BULK_JOBS)
     await allHaveRun
     await untilIdle(queue)
   })
@@ -84,11 +116,12 @@ async function enqueueMany(queue: Queue, count: number): Promise<void> {
 async function backlog(queue: Queue): Promise<number> {
   await buildBacklog(queue, JOBS)
   await queue.analyze?.()
-  return await jobsPerSecond(() => drainBacklog(queue, JOBS))
+  return await jobsPerSecond(JOBS, () => drainBacklog(queue, JOBS))
 }
 
 /** The median of the milliseconds from the call that enqueues a job to its start. */
-async function idle(queue: Queue): Promise<number> {
+async function idle(queue: Queue): Promise<Reading> {
+  await runJobs(queue, WARM_JOBS)
   const samples: number[] = []
   while (samples.length < IDLE_JOBS) {
     await pause(IDLE_MS)
@@ -96,11 +129,11 @@ async function idle(queue: Queue): Promise<number> {
     const [ranAt] = await Promise.all([nextJobs(1), queue.enqueue()])
     samples.push(ranAt - began)
   }
-  return median(samples)
+  return { value: median(samples) }
 }
 
-async function jobsPerSecond(runAll: () => Promise<void>): Promise<number> {
+async function jobsPerSecond(count: number, runAll: () => Promise<void>): Promise<number> {
   const began = performance.now()
   await runAll()
-  return (1_000 * JOBS) / (performance.now() - began)
+  return (1_000 * count) / (performance.now() - began)
 }

@@ -9,6 +9,7 @@ import { cpu, gauges } from '../stations.ts'
 import { deletedJob, type Job, job, jobCounts, tenantJob } from './job-workflows.ts'
 import {
   buildBacklog,
+  BULK_JOBS,
   drainBacklog,
   enqueueAll,
   JOBS,
@@ -16,6 +17,7 @@ import {
   type Queue,
   runJobs,
   scaled,
+  together,
   untilIdle,
   WARM_JOBS,
 } from './loads.ts'
@@ -25,6 +27,7 @@ import { allowJobs, jobsRun, nextJobs } from './work.ts'
 const JOBS_OF_TENANT = 2
 /** Fewer tenants get more backlogs, so that each turn has this many jobs. */
 const TENANT_JOBS = scaled(20_000)
+const COMPARED_STARTS = scaled(40_000)
 const COUNT_POLL_MS = 50
 
 const TURNS = {
@@ -33,6 +36,8 @@ const TURNS = {
   bulk: () => compared(job, LOADS.bulk),
   backlog: () => compared(job, LOADS.backlog),
   idle: () => compared(job, LOADS.idle),
+  sizes: () => compared(job, LOADS.sizes),
+  starts: () => asReplica(job, compareStarts),
   waiting: (count: number) => asReplica(job, () => withWaiting(scaled(count))),
   tenants: (count: number) => asReplica(tenantJob, () => withTenants(scaled(count))),
   replicas: (count: number) => asReplica(job, () => withChildren(count - 1, count)),
@@ -43,11 +48,16 @@ export type OwnTurn = keyof typeof TURNS
 let keys = 0
 
 function queueOf(of: Job, tenants = 1): Queue {
+  const nextStart = (): [key: string, tenant: string] => {
+    keys += 1
+    return [String(keys), String(keys % tenants)]
+  }
   return {
     enqueue() {
-      keys += 1
-      return of.get(String(keys)).start(String(keys % tenants))
+      const [key, tenant] = nextStart()
+      return of.get(key).start(tenant)
     },
+    enqueueMany: (count) => of.startMany(Array.from({ length: count }, nextStart)),
     isBusy: async () => (await of.count({ where: { status: 'running' } })) > 0,
     analyze: () => postgres.sql('analyze'),
   }
@@ -57,19 +67,31 @@ async function asReplica(of: Job, measure: () => Promise<Reading>): Promise<Read
   return await run(measure, { modules: [of], store: postgres.url, logLevel: 'error' })
 }
 
-async function compared(of: Job, load: (queue: Queue) => Promise<number>): Promise<Reading> {
-  return await asReplica(of, async () => {
-    const queue = queueOf(of)
-    await runJobs(queue, WARM_JOBS)
-    return { value: await load(queue) }
-  })
+async function compared(of: Job, load: (queue: Queue) => Promise<Reading>): Promise<Reading> {
+  return await asReplica(of, () => load(queueOf(of)))
+}
+
+/** The CPU time of a start, in `startMany` and in as many single calls at once. No job runs meanwhile. */
+async function compareStarts(): Promise<Reading> {
+  const queue = queueOf(job)
+  const inBulk = (): Promise<unknown> => queue.enqueueMany!(BULK_JOBS)
+  const singly = (): Promise<unknown> => Promise.all(Array.from({ length: BULK_JOBS }, () => queue.enqueue()))
+  allowJobs(0)
+  for (let left = WARM_JOBS; left > 0; left -= BULK_JOBS) await inBulk().then(singly)
+  let [many, single] = [0, 0]
+  for (let left = COMPARED_STARTS; left > 0; left -= BULK_JOBS) {
+    many += await cpuOf(inBulk)
+    single += await cpuOf(singly)
+  }
+  allowJobs(Infinity)
+  return { many: many / COMPARED_STARTS, single: single / COMPARED_STARTS, times: many / single }
 }
 
 /** An ended run stays for some seconds. So this measures once earlier runs are deleted as fast as new ones end. */
-async function whileDeleting(queue: Queue): Promise<number> {
+async function whileDeleting(queue: Queue): Promise<Reading> {
   const countDeleted = async (): Promise<number> => keys - (await deletedJob.count())
-  while ((await countDeleted()) < WARM_JOBS) await runJobs(queue, WARM_JOBS)
-  return await LOADS.together(queue)
+  while ((await countDeleted()) < WARM_JOBS) await runJobs(queue, JOBS)
+  return { value: await together(queue) }
 }
 
 /** Runs jobs from the head of a backlog, and adds as many to its tail. */
@@ -128,7 +150,7 @@ async function runEverywhere(count: number, children: readonly Portal[]): Promis
 }
 
 /** Microseconds of CPU time in this process, its children and PostgreSQL. */
-async function cpuOf(load: () => Promise<void>, children: readonly Portal[] = []): Promise<number> {
+async function cpuOf(load: () => Promise<unknown>, children: readonly Portal[] = []): Promise<number> {
   const read = async (): Promise<number> => (await sumOf(cpu, children)) + databaseCpu(postgres)
   const before = await read()
   await load()

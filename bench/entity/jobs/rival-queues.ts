@@ -29,7 +29,9 @@ interface Boss {
 }
 
 interface Bullmq {
-  Queue: Class<Methods<'add' | 'addBulk' | 'waitUntilReady' | 'close'> & Methods<'getActiveCount', number>>
+  Queue: Class<
+    Methods<'add' | 'addBulk' | 'waitUntilReady' | 'setGlobalConcurrency' | 'close'> & Methods<'getActiveCount', number>
+  >
   Worker: Class<Methods<'close'>>
   createPostgresBackend: unknown
 }
@@ -40,7 +42,9 @@ export const RIVALS = {
   batched: (stack: AsyncDisposableStack): Promise<Queue> => startGraphile(stack, GRAPHILE_BATCHES),
   dbos: startDbosQueue,
   bullmqPostgres: startBullmqOnPostgres,
+  bullmqPostgresGlobal: (stack: AsyncDisposableStack): Promise<Queue> => startBullmqOnPostgres(stack, AT_ONCE),
   bullmq: startBullmqOnRedis,
+  bullmqGlobal: (stack: AsyncDisposableStack): Promise<Queue> => startBullmqOnRedis(stack, AT_ONCE),
 }
 export type RivalName = keyof typeof RIVALS
 
@@ -90,22 +94,28 @@ async function startDbosQueue(stack: AsyncDisposableStack): Promise<Queue> {
   return { ...checks, enqueue: DBOS.startWorkflow(job, { queueName: 'jobs' }) }
 }
 
-async function startBullmqOnRedis(stack: AsyncDisposableStack): Promise<Queue> {
-  return await startBullmq(stack, 'redis', { host: '127.0.0.1', port: await startRedis(stack) })
+async function startBullmqOnRedis(stack: AsyncDisposableStack, globalLimit?: number): Promise<Queue> {
+  return await startBullmq(stack, 'redis', { host: '127.0.0.1', port: await startRedis(stack) }, globalLimit)
 }
 
-async function startBullmqOnPostgres(stack: AsyncDisposableStack): Promise<Queue> {
+async function startBullmqOnPostgres(stack: AsyncDisposableStack, globalLimit?: number): Promise<Queue> {
   const postgres = stack.use(await startDatabase())
-  const queue = await startBullmq(stack, 'postgres', { connectionString: postgres.url, migrate: true })
+  const queue = await startBullmq(stack, 'postgres', { connectionString: postgres.url, migrate: true }, globalLimit)
   return { ...queue, analyze: () => postgres.sql('analyze') }
 }
 
-async function startBullmq(stack: AsyncDisposableStack, on: 'redis' | 'postgres', connection: object): Promise<Queue> {
+async function startBullmq(
+  stack: AsyncDisposableStack,
+  on: 'redis' | 'postgres',
+  connection: object,
+  globalLimit: number | undefined,
+): Promise<Queue> {
   const bullmq = (await load('bullmq', '6.9.0', 'ioredis@6.2.0', 'pg@8.23.1')) as Bullmq
   const backend = on === 'postgres' ? bullmq.createPostgresBackend : undefined
   const queue = new bullmq.Queue('jobs', { connection }, backend)
   stack.defer(() => queue.close())
   await queue.waitUntilReady()
+  if (globalLimit !== undefined) await queue.setGlobalConcurrency(globalLimit)
   const worker = new bullmq.Worker('jobs', work, { connection, concurrency: AT_ONCE }, backend)
   stack.defer(() => worker.close())
   return {

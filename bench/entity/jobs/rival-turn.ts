@@ -1,5 +1,5 @@
 // Gives one rival one load, and prints the reading: node bench/entity/jobs/rival-turn.ts together boss
-import { type LoadName, LOADS, runJobs, WARM_JOBS } from './loads.ts'
+import { type LoadName, LOADS } from './loads.ts'
 import { type RivalName, RIVALS } from './rival-queues.ts'
 
 const [load, rival] = process.argv.slice(2) as [LoadName, RivalName]
@@ -7,5 +7,4 @@ await using stack = new AsyncDisposableStack()
 // The signal alone would leave the server running.
 process.once('SIGTERM', () => void stack.disposeAsync().finally(() => process.exit(1)))
 const queue = await RIVALS[rival](stack)
-await runJobs(queue, WARM_JOBS)
-console.log(JSON.stringify({ value: await LOADS[load](queue) }))
+console.log(JSON.stringify(await LOADS[load](queue)))

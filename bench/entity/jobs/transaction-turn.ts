@@ -6,12 +6,14 @@ import { median } from '../../timing/statistics.ts'
 import { startDatabase } from '../database.ts'
 import { load } from '../workflow-rivals.ts'
 import { job } from './job-workflows.ts'
-import { JOBS, WARM_JOBS } from './loads.ts'
+import { JOBS, scaled } from './loads.ts'
 
 interface Graphile {
   runMigrations(options: object): Promise<void>
   Logger: new (factory: unknown) => unknown
 }
+
+const WARM_TURNS = scaled(3_000)
 
 const WAYS = {
   ours: (key: string) => job.get(key).with({ transaction: client }).start(key),
@@ -48,9 +50,9 @@ async function takeTurns(count: number): Promise<Times[]> {
 }
 
 async function compare(): Promise<Record<string, number>> {
-  await takeTurns(WARM_JOBS)
+  await takeTurns(WARM_TURNS)
   const times = await takeTurns(JOBS)
-  assert.equal((await client.query('select from greenroom.timers')).rowCount, 2 * (WARM_JOBS + JOBS))
+  assert.equal((await client.query('select from greenroom.timers')).rowCount, 2 * (WARM_TURNS + JOBS))
   const ms = (way: Way, part: 'call' | 'whole' = 'call'): number =>
     median(times.filter((one) => one.way === way).map((one) => one[part]))
   return {
