@@ -152,6 +152,7 @@ export type {
   WorkflowLimits,
   WorkflowOptions,
   WorkflowRun,
+  BulkStarts,
   WorkflowTotals,
 } from './durable/kind/workflow-types.ts'
 export type { BulkOptions, BulkReport, RunRetryOptions } from './durable/kind/retry-options.ts'
@@ -315,5 +316,6 @@ export {
   TooManyRestarts,
   type ActorRef,
 } from './node/errors/errors.ts'
+export { StartsFailed } from './durable/kind/starts-failed.ts'
 
 export * from './deprecated.ts'

@@ -101,6 +101,11 @@ export class Attempts {
     this.#mayHaveRun = false
   }
 
+  /** Counts an earlier attempt whose outcome is unknown. */
+  noteUnanswered(): void {
+    this.#mayHaveRun = true
+  }
+
   /** Passes over a replica that was lost or has refused the call. Throws any other error. */
   failed(replica: Member, error: unknown): void {
     this.#mayHaveRun ||= !wasRefused(error)

@@ -24,6 +24,7 @@ import {
   IDEMPOTENT_MS,
   isAnswer,
   LIST,
+  mayHaveCommitted,
   PRESENCE,
   type QueryRequest,
   READ,
@@ -58,13 +59,15 @@ interface CallRequest {
   readonly name: string
   readonly args: readonly unknown[]
   /** The function or step that makes the call. */
-  readonly parent: Turn | undefined
+  readonly parent?: Turn | undefined
   /** Its idempotency id. */
-  readonly id: string | undefined
-  readonly step: CallingStep | undefined
+  readonly id?: string | undefined
+  readonly step?: CallingStep | undefined
   /** Set if it starts a run, unless it does so for a user. */
   readonly starter: Starter | undefined
   readonly startOrder: StartOrder | undefined
+  /** Set if an attempt in a batch may have committed. */
+  readonly unanswered?: { readonly callId: string; readonly expires: number } | undefined
 }
 
 interface Watched {
@@ -107,9 +110,9 @@ export class EntityClient {
     const id = options.id ?? (options.fresh === true ? undefined : parent?.idOf(target.path, name, args))
     const requests = parent?.of.step
     const step = id === undefined ? undefined : requests?.noteCall(target.path, name, id)
-    const starter = this.#starterOf(target.kind, name)
+    const starter = this.starterOf(target.kind, name)
     const send = (startOrder?: StartOrder): Promise<unknown> =>
-      this.#call(target, { name, args, parent, id, step, starter, startOrder }, options)
+      this.call(target, { name, args, parent, id, step, starter, startOrder }, options)
     const call = starter === undefined ? send : (): Promise<unknown> => starter.inOrder(send)
     return requests === undefined ? call() : requests.outlast(call, id !== undefined && mayWait(options))
   }
@@ -120,12 +123,20 @@ export class EntityClient {
     return requests === undefined ? read() : requests.outlast(read, mayWait(options))
   }
 
-  async #call({ kind, key, path }: Target, request: CallRequest, options: Options): Promise<unknown> {
-    const { name, args, parent, starter, startOrder } = request
+  /** Counts as a nested call of the running function, if any, until the result is called. */
+  beginWait(path: string): () => void {
+    const waits = Turn.current()?.waits
+    waits?.push(path)
+    return () => waits?.splice(waits.indexOf(path), 1)
+  }
+
+  /** Makes the attempts of one call. */
+  async call({ kind, key, path }: Target, request: CallRequest, options: Options): Promise<unknown> {
+    const { name, args, parent, starter, startOrder, unanswered } = request
     const { signals, timeoutMs = ENTITY_CALL_MS, graceMs } = options
     const functionId = `${kind}#${name}`
     const chain = parent?.chainTo(path) ?? []
-    const callId = newId()
+    const callId = unanswered?.callId ?? newId()
     const replicas = this.directory.replicasOf(kind)
     // The error of a nested call may reach a guest or a user, who must not learn which keys a function calls.
     const doing = parent === undefined ? `calling ${functionId} of ${showKey(key)}` : `calling ${functionId}`
@@ -135,8 +146,9 @@ export class EntityClient {
     const attempts = new Attempts(replicas, purposeOf(functionId, scope), key, scope)
     // docs/internals/commit-once.md explains how rounds and repeats make a call commit once.
     let round = 0
-    let expires = 0
-    let isRepeat = false
+    let expires = unanswered?.expires ?? 0
+    let isRepeat = unanswered !== undefined
+    if (isRepeat) attempts.noteUnanswered()
     let { order } = options
     parent?.waits.push(path)
     try {
@@ -161,7 +173,7 @@ export class EntityClient {
             // The replica may have drained or fallen silent meanwhile.
             if (held !== undefined && attempts.nextNow() !== replica) continue
             if (starter !== undefined) starter.lastReplica = replica.record
-            reply = await this.#send(replicas, replica, functionId, [envelope, ...args], scope)
+            reply = await this.send(replicas, replica, functionId, [envelope, ...args], scope)
           } catch (error) {
             attempts.failed(replica, error)
             isRepeat ||= !wasRefused(error)
@@ -188,7 +200,7 @@ export class EntityClient {
         } else {
           if (replica === undefined) await attempts.storeRefused(reply)
           else attempts.refused(replica, reply)
-          isRepeat ||= reply.code === 'UNAVAILABLE' || reply.code === 'STORE_FAILED'
+          isRepeat ||= mayHaveCommitted(reply)
         }
       }
     } catch (error) {
@@ -317,7 +329,7 @@ export class EntityClient {
   }
 
   /** A user's start gets none, because only a replica asks `allow`. */
-  #starterOf(kind: string, name: string): Starter | undefined {
+  starterOf(kind: string, name: string): Starter | undefined {
     if (!isStart(kind, name) || actingUser(currentScope()) !== undefined) return undefined
     if (!this.#starters.has(kind)) this.#starters.set(kind, new Starter(this.#runtime, kind))
     return this.#starters.get(kind)
@@ -335,7 +347,7 @@ export class EntityClient {
     try {
       for (;;) {
         const replica = await attempts.next()
-        const sent = this.#send(replicas, replica, functionId, [routed(key, scope)], scope)
+        const sent = this.send(replicas, replica, functionId, [routed(key, scope)], scope)
         const reply = await sent.catch((error: unknown) => attempts.failed(replica, error))
         if (reply === undefined) continue
         if (isAnswer(reply)) return reply[0]
@@ -346,19 +358,20 @@ export class EntityClient {
     }
   }
 
-  #send(
+  /** Makes one request. It rejects with ActorDied if the replica falls silent. */
+  send<Result = Reply>(
     replicas: KindReplicas,
     replica: Member,
     functionId: string,
     args: unknown[],
     scope: CallScope,
-  ): Promise<Reply> {
+  ): Promise<Result> {
     const { router } = replicas
     const outcome = scope.run(() => replica.portal[CALL_BY_ID](functionId, args))
     return router.follow(replica, replicas.whileAnswering(replica, outcome), async (error) => {
       await scope.run(async () => await router.fail(replica, purposeOf(functionId, scope), error))
       throw error
-    }) as Promise<Reply>
+    }) as Promise<Result>
   }
 
   #stream(

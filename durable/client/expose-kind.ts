@@ -9,7 +9,15 @@ import { installCopy, keepsServedCopy, noteCopy } from '../../rpc/functions/modu
 import { COUNT_OPTIONS, LIST_OPTIONS, readAddress, readEraseOptions, REQUEST_OPTIONS } from '../kind/address.ts'
 import { checkFilter } from '../kind/check-filter.ts'
 import { type Kind, kinds } from '../kind/kind.ts'
-import { LIST, PRESENCE, type QueryRequest, READ, WATCH } from '../kind/protocol.ts'
+import {
+  type BatchedStart,
+  LIST,
+  MAX_BATCH_STARTS,
+  PRESENCE,
+  type QueryRequest,
+  READ,
+  WATCH,
+} from '../kind/protocol.ts'
 import type { EntityFilter, EntityQuery, Erased } from '../kind/query-types.ts'
 import { replicaHere } from '../replica/replica-state.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
@@ -83,7 +91,7 @@ function servedFunctions(kind: Kind): Record<string, AnyFunction> {
   const served = names.map((name): [string, AnyFunction] => [
     name,
     async (to: unknown, ...args: unknown[]) =>
-      await (Array.isArray(to) ? replicaHere().call(kind, name, to, args) : handleOf(kind, to).call(name, args)),
+      await (Array.isArray(to) ? serveRouted(kind, name, to, args) : handleOf(kind, to).call(name, args)),
   ])
   return {
     ...Object.fromEntries(served),
@@ -105,6 +113,21 @@ function servedFunctions(kind: Kind): Record<string, AnyFunction> {
       yield* list(kind, readOptions('list', request as QueryRequest, REQUEST_OPTIONS))
     },
   }
+}
+
+function serveRouted(kind: Kind, name: string, to: unknown[], args: unknown[]): Promise<unknown> {
+  const isBatch = Array.isArray(to[0]) && kind.workflow !== undefined && (name === 'start' || name === 'startWith')
+  return isBatch ? serveBatch(kind, name, to) : replicaHere().call(kind, name, to, args)
+}
+
+/** Returns the reply of each start, or null if it has thrown. The caller then repeats it alone, and gets the error. */
+async function serveBatch(kind: Kind, name: string, starts: unknown[]): Promise<unknown> {
+  refuseUser()
+  if (starts.length > MAX_BATCH_STARTS || !starts.every((start) => Array.isArray(start) && Array.isArray(start[0])))
+    throw new InvalidArgument(`the first argument must be a key, or at most ${MAX_BATCH_STARTS} starts from startMany`)
+  const replica = replicaHere()
+  const replies = (starts as BatchedStart[]).map(([envelope, ...args]) => replica.call(kind, name, envelope, args))
+  return await Promise.all(replies.map((reply) => reply.catch(() => null)))
 }
 
 async function* serveList(kind: Kind, routed: unknown, choicesTag?: string): AsyncGenerator<unknown, void> {

@@ -19,7 +19,9 @@ import type { RequestWriter } from './request-writer.ts'
 import { awaitResult } from './await-result.ts'
 import { Handle, loadClient } from './handle.ts'
 
-const requestWriters = new LazyState<RequestWriter>(async () => (await import('./request-writer.ts')).RequestWriter)
+export const requestWriters: LazyState<RequestWriter> = new LazyState(
+  async () => (await import('./request-writer.ts')).RequestWriter,
+)
 
 /** Yields what a run emits. It loads the code for that on first use. */
 export async function* follow(
@@ -123,7 +125,7 @@ export class RunHandle implements WorkflowRun {
 }
 
 /** Names the cure if no replica has `startWith`. */
-function explainOldReplica(error: unknown, workflow: string): unknown {
+export function explainOldReplica(error: unknown, workflow: string): unknown {
   if (!(error instanceof RemoteActorError && refusesFunction(error) && error.cause instanceof NotExposed)) return error
   const message = `${showActor(error.origin)} cannot start runs of '${workflow}' with delayMs or replace: upgrade it to 0.6.0`
   return new NotExposed(`${workflow}#startWith`, message)

@@ -26,6 +26,7 @@ import { fieldsWith, lacksArguments, withArguments } from '../workflow/run-field
 import { newRun, type Run, RUN_VERSION, versionOf } from '../workflow/run.ts'
 import { fieldsOf, showRun } from '../workflow/show-run.ts'
 import { offerToCheck } from '../workflow/trial-channel.ts'
+import { bulkStarts } from './bulk-starts.ts'
 import { checkKindName, exposeKind, handleOf } from './expose-kind.ts'
 import { follow, RunHandle } from './run-handle.ts'
 
@@ -85,10 +86,13 @@ export function workflow<
       const changing = import('./change-pause.ts').then((code) => code.changePause(act, name, args))
       return trackCall(currentScope().work, `calling ${act}() of '${name}'`, changing)
     }
+  const starts = bulkStarts(kind)
   // The methods are not enumerable, because a module is copied to the actors that serve it.
   return Object.defineProperties(module, {
     [KIND]: { value: kind },
     get: { value: (key: string) => new RunHandle(kind, key) },
+    startMany: { value: starts.startMany.bind(starts) },
+    with: { value: starts.with.bind(starts) },
     list: { value: (query: EntityQuery = {}) => list(ofStarted('list', query)) },
     count: { value: async (filter: EntityFilter = {}) => await count(ofStarted('count', filter)) },
     erase: { value: erase },

@@ -23,6 +23,8 @@ export const MAX_CLOSED_CALLS = 256
 export const ORDER_KEPT_MS = 10 * 60 * 1_000
 /** One gateway's watches of one kind at one replica. @limit Pages */
 export const MAX_FEED_WATCHES = 1_000_000
+/** The starts in one request of `startMany`. @limit Protocol */
+export const MAX_BATCH_STARTS = 1_000
 
 export const READ = '$read'
 export const WATCH = '$watch'
@@ -64,6 +66,9 @@ export type Envelope = readonly [
   /** Only for the start of a run. Releases before 0.6.0 ignore it. */
   startOrder?: StartOrder,
 ]
+
+/** The arguments of one routed start. A list of them, in place of an envelope, is a batch. */
+export type BatchedStart = readonly [envelope: Envelope, ...args: unknown[]]
 
 /** A replica's reason for not answering. It is a value, so that no error of a function can be taken for one. */
 export interface Refusal {
@@ -133,6 +138,10 @@ export interface FeedNews {
 
 export function isAnswer<T>(reply: Reply<T>): reply is Answer<T> {
   return Array.isArray(reply)
+}
+
+export function mayHaveCommitted({ code }: Refusal): boolean {
+  return code === 'UNAVAILABLE' || code === 'STORE_FAILED'
 }
 
 /** Checked by hand, because every call has one. The texts are checked where they are escaped. @throws InvalidArgument */

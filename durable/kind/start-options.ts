@@ -14,8 +14,8 @@ const START_OPTIONS: OptionTypes<RunStartOptions> = {
 }
 
 /** @throws InvalidArgument */
-export function readStartOptions(given: RunStartOptions): RunStartOptions {
-  return readOptions('run.with', given, START_OPTIONS)
+export function readStartOptions(given: RunStartOptions, taker = 'run.with'): RunStartOptions {
+  return readOptions(taker, given, START_OPTIONS)
 }
 
 /** Returns undefined if checked options ask only for a plain start, which every release serves. */

@@ -136,7 +136,7 @@ export interface RunRequest<Result = unknown> {
   readonly args: readonly unknown[]
 }
 
-/** Options for a run's `with`. `delayMs` and `replace` apply to `start`, and to `self.start`. */
+/** Options for the `with` of a run or a workflow. `delayMs` and `replace` apply to `start`, `startMany` and `self.start`. */
 export interface RunStartOptions {
   /**
    * Milliseconds from the start until the run may begin, up to 100 years. A negative number counts as 0. Default: 0.
@@ -257,13 +257,48 @@ export interface WorkflowRun<Args extends unknown[] = any[], Result = any, Signa
   follow(): AsyncGenerator<Emitted, void>
 }
 
+/** Starts many runs of one workflow. Each workflow has these methods. */
+export interface BulkStarts<Args extends unknown[] = any[]> {
+  /**
+   * Starts a run for each `[key, ...args]`, and resolves when all are durable. It returns for each whether it was new, as
+   * `start` does, and needs the same rights. With `limits`, the runs are queued in the order of the list.
+   *
+   * **Outside a transaction it is not atomic.** After a failure or a cancel, some runs may have started. Without `replace`,
+   * it is safe to repeat the whole list.
+   *
+   * The list is copied at the call, and checked in this process before any run starts. Of two starts with one key, the first
+   * counts and the second gives false. With `replace`, the last counts and both give true.
+   *
+   * The starts leave 1,000 at a time, so a later call can overtake them unless you await this one. In a step or an entity's
+   * function each is a call of its own, which commits once and gives a later attempt the same result.
+   *
+   * @throws InvalidArgument with `index` and `cause`, if a key or its arguments are refused. Nothing is started.
+   * @throws LimitExceeded for over 1,000,000 starts or 1 GiB of arguments. Nothing is started.
+   * @throws StartsFailed outside a transaction, if a start fails. It says which have succeeded.
+   * @example
+   * ```ts
+   * const isNew = await mail.startMany(users.map((user) => [user.id, user.email]))
+   * ```
+   */
+  startMany(starts: Iterable<readonly [key: string, ...args: Args]>): Promise<boolean[]>
+  /**
+   * Returns a `startMany` whose starts have these options. `delayMs` counts from when each start is stored.
+   *
+   * With `transaction`, all starts commit together. They do not look at the runs, so a key that was started before also gives
+   * true. Once the first is written, a cancel waits for the rest.
+   *
+   * @throws InvalidArgument
+   * @example
+   * ```ts
+   * await mail.with({ delayMs: 60_000 }).startMany([['ada', 'ada@example.com']])
+   * ```
+   */
+  with(options: RunStartOptions): BulkStarts<Args>
+}
+
 /** The result of `workflow`. An actor that has it among its `modules` runs it. */
-export interface Workflow<
-  Args extends unknown[] = any[],
-  Result = any,
-  Signals = AnySignals,
-  Fields = object,
-> extends ExposedModule {
+export interface Workflow<Args extends unknown[] = any[], Result = any, Signals = AnySignals, Fields = object>
+  extends ExposedModule, BulkStarts<Args> {
   /**
    * Returns the handle of a run, without a call.
    *

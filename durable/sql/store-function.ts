@@ -4,8 +4,16 @@ import { StoreFailed } from '../store/store.ts'
 import type { RunSql } from './clients.ts'
 import type { StorePlace } from './store-place.ts'
 
-/** Calls the function with its arguments after the first two, and returns its answer. */
-export type StoreFunction = ((...args: (string | Uint8Array)[]) => Promise<string>) & { readonly transactionId: string }
+/** A function's arguments after the first two. */
+type Arguments = readonly (string | Uint8Array)[]
+
+export interface StoreFunction {
+  /** Calls the function, and returns its answer. */
+  (...args: Arguments): Promise<string>
+  /** Calls it for each of at least one row, in their order and in one statement. All calls must give the same answer. */
+  each(rows: readonly Arguments[]): Promise<string>
+  readonly transactionId: string
+}
 
 type FunctionName = 'request' | 'once'
 
@@ -21,9 +29,15 @@ export async function bindFunction(run: RunSql, place: StorePlace, name: Functio
     return checkAnswer(answer, place, name)
   }
   const transactionId = await select(probe(place.schema, name))
-  const call = async (...args: (string | Uint8Array)[]): Promise<string> =>
-    await select(`${place.schema}.${name}(${[place.id, transactionId, ...args].map(literal).join(', ')})`)
-  return Object.assign(call, { transactionId })
+  const callOf = (expressions: readonly string[]): string =>
+    `${place.schema}.${name}(${[literal(place.id), literal(transactionId), ...expressions].join(', ')})`
+  const call = async (...args: Arguments): Promise<string> => await select(callOf(args.map(literal)))
+  const each = async (rows: readonly Arguments[]): Promise<string> => {
+    const columns = rows[0]!.map((_, index) => `column${index + 1}`)
+    const values = rows.map((row) => `(${row.map(literal).join(', ')})`)
+    return await select(`(select max(${callOf(columns)}) from (values ${values.join(', ')}) calls)`)
+  }
+  return Object.assign(call, { each, transactionId })
 }
 
 /** An expression that gives the transaction's id, or else what is missing. An error would abort the transaction. */

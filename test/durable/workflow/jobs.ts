@@ -98,7 +98,9 @@ export class Jobs {
     const random = this.#random
     const key = `${this.#started++}`
     const plan = { ms: wholeBetween(random, 0, MAX_STEP_MS), sleepsFirst: random() < 0.2, failsAtFirst: random() < 0.3 }
-    await persistently(() => this.#workflows[name].get(key).start(tenant, plan))
+    const workflow = this.#workflows[name]
+    if (this.#started % 2 === 0) await persistently(() => workflow.get(key).start(tenant, plan))
+    else await persistently(() => workflow.startMany([[key, tenant, plan]]))
     return key
   }
 }

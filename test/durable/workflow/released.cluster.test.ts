@@ -198,6 +198,27 @@ test(
   },
 )
 
+test.for(['0.5.0', '0.6.0'] as const)(
+  'startMany works with a replica of %s',
+  { timeout: INSTALL_MS },
+  async (release, context) => {
+    const store = await newStore('SQLite', context)
+    const fixture = new URL('fixtures/ballot.ts', import.meta.url)
+    const keys = (count: number) => range(count).map((key) => [`${key}`] as const)
+    const delayed = ballot.with({ delayMs: 3_600_000 })
+    const vote = async () => {
+      await using _old = await startReplica('old', release, store, fixture)
+      expect(await ballot.startMany(keys(2))).toEqual([true, true])
+      const outcome = await delayed.startMany([['late']]).catch(String)
+      expect(outcome).toEqual(release === '0.5.0' ? expect.stringMatching(/old.*upgrade/) : [true])
+      await using _first = await startReplica('first', THIS_BUILD, store, fixture)
+      expect(await ballot.startMany(keys(20))).toEqual(range(20).map((key) => key >= 2))
+      expect(await delayed.startMany(keys(40))).toEqual(range(40).map((key) => key >= 20))
+    }
+    await run(vote, { mesh: 'ballots' })
+  },
+)
+
 test('a start is stored when its last replica has just been killed', async (context) => {
   const store = await newStore('SQLite', context)
   const fixture = new URL('fixtures/ballot.ts', import.meta.url)

@@ -36,6 +36,7 @@ async function inTurn(call: (number: number) => Promise<unknown>): Promise<void>
 test.each<[string, () => Promise<unknown>]>([
   ['that are awaited', () => inTurn(start)],
   ['that are not awaited', () => Promise.allSettled(MIXED.map(start))],
+  ['of startMany', () => turn.startMany([100, ...NUMBERS, 0].map((number) => [`${number}`, number]))],
   ["of an entity's call", () => send(...NUMBERS)],
   ["of an entity's awaited calls", () => inTurn(send)],
   ["of an entity's calls that share commits", () => Promise.allSettled(MIXED.map((number) => send(number)))],
