@@ -28,12 +28,12 @@ export interface Queue {
 
 /** Each takes a few seconds. */
 export const JOB_SIZES: Readonly<Record<string, JobSize & { readonly jobs: number }>> = {
-  'waits 1 ms': { waitMs: 1, jobs: 5_000 },
   'waits 10 ms': { waitMs: 10, jobs: 5_000 },
-  'waits 30 ms': { waitMs: 30, jobs: 3_000 },
   'waits 100 ms': { waitMs: 100, jobs: 1_000 },
+  'waits 300 ms': { waitMs: 300, jobs: 800 },
   'computes 1 ms': { computeMs: 1, jobs: 2_000 },
   'computes 4 ms': { computeMs: 4, jobs: 1_000 },
+  'computes 20 ms': { computeMs: 20, jobs: 250 },
 }
 
 /** Each warms its queue up first. */
@@ -103,7 +103,7 @@ async function sizes(queue: Queue): Promise<Reading> {
 async function bulk(queue: Queue, count = JOBS): Promise<number> {
   return await jobsPerSecond(count, async () => {
     const allHaveRun = nextJobs(count)
-    for (let left = count; left > 0; left -= BULK_JOBS) await enqueueMany(queue, BULK_JOBS)
+    for (let left = count; left > 0; left -= BULK_JOBS) await enqueueMany(queue, Math.min(left, BULK_JOBS))
     await allHaveRun
     await untilIdle(queue)
   })
