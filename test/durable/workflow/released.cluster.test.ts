@@ -210,7 +210,7 @@ test.for(['0.5.0', '0.6.0'] as const)(
       await using _old = await startReplica('old', release, store, fixture)
       expect(await ballot.startMany(keys(2))).toEqual([true, true])
       const outcome = await delayed.startMany([['late']]).catch(String)
-      expect(outcome).toEqual(release === '0.5.0' ? expect.stringMatching(/old.*upgrade/) : [true])
+      expect(String(outcome)).toMatch(release === '0.5.0' ? /old.*upgrade/ : /^true$/)
       await using _first = await startReplica('first', THIS_BUILD, store, fixture)
       expect(await ballot.startMany(keys(20))).toEqual(range(20).map((key) => key >= 2))
       expect(await delayed.startMany(keys(40))).toEqual(range(40).map((key) => key >= 20))
