@@ -69,7 +69,7 @@ export const ENTITY_MEASURES: readonly Measure[] = [
   measureJobs(
     'sizes',
     () => undefined,
-    Object.keys(JOB_SIZES).map((size) => [size, `a job that ${size}, over the best batched queue`, '×']),
+    Object.keys(JOB_SIZES).map((size) => [size, `a job that ${size}, over batched queues`, '×']),
   ),
   measureJobs('starts', whyNoCpuTime, [
     ['many', 'CPU time of a start in startMany', 'µs'],
