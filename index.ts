@@ -312,10 +312,10 @@ export {
   ProcessFailed,
   ProtocolError,
   RemoteActorError,
+  StartsFailed,
   TaskFailed,
   TooManyRestarts,
   type ActorRef,
 } from './node/errors/errors.ts'
-export { StartsFailed } from './durable/kind/starts-failed.ts'
 
 export * from './deprecated.ts'
