@@ -18,7 +18,7 @@ const largeMesh = 20
 /** How many roots must be slow: at least this number, and this share of the mesh. */
 const slowRoots = { min: 3, share: 0.03 }
 /** The share of the probe timeout after which an answer is a sign of load. */
-const promptShare = 0.2
+const promptShare = 1 / 6
 /** The factor of the dial timeout. A handshake that times out wastes the work of both sides. */
 const dialFactor = 4
 /** The factor of the longest suspicion timeout, which every suspect then has. */
@@ -30,6 +30,12 @@ function isLargeMesh({ liveness }: CoreState): boolean {
 
 export function isOverloaded({ state, now }: Turn): boolean {
   return now < state.liveness.overload.until
+}
+
+/** Whether a root was slow recently enough to count towards an overload. */
+export function wasSlow({ state, now }: Turn, peerId: string): boolean {
+  const slowAt = state.liveness.overload.slowAt.get(peerId)
+  return slowAt !== undefined && now - slowAt <= state.profile.suspicion.max
 }
 
 /** Records the round trip of a probe. */

@@ -30,7 +30,22 @@ const targetsOf = ({ state }: CoreHarness): readonly string[] =>
 const strangersOf = (core: CoreHarness): string[] =>
   [...core.state.links.keys()].filter((peerId) => peerId !== 'p0' && !targetsOf(core).includes(peerId))
 const overload = (core: CoreHarness): void => refute(core, strangersOf(core).slice(0, 3))
-const probesInTwoRounds = (core: CoreHarness): number => sent(core.pass(2 * probe.interval), 'probe').length
+const probesInSixRounds = (core: CoreHarness): number => sent(core.pass(6 * probe.interval), 'probe').length
+
+/** Waits for the next probe of a target, and leaves it unanswered. */
+function holdProbe(core: CoreHarness, target: string) {
+  core.silent.add(target)
+  let held
+  while (held === undefined) held = sent(core.pass(1), 'probe').find(({ to }) => to === target)
+  core.silent.clear()
+  return held.message
+}
+
+function answerAfter(core: CoreHarness, target: string, ms: number): void {
+  const { seq, digest } = holdProbe(core, target)
+  core.pass(ms)
+  core.hear(target, { type: 'ack', seq, digest })
+}
 
 /** Silences a target, whose other watchers confirm every suspicion at once, and waits for the verdict. */
 function untilVerdict(core: CoreHarness, everySecond: () => void): { ms: number; effects: Effect[] } {
@@ -51,42 +66,69 @@ function untilVerdict(core: CoreHarness, everySecond: () => void): { ms: number;
   return { ms: core.now - since!, effects }
 }
 
+describe('a root probes each target', () => {
+  function expectEachOnce(core: CoreHarness, rounds: number): void {
+    const probed = sent(core.pass(rounds * probe.interval), 'probe').map(({ to }) => to)
+    expect(probed.toSorted()).toEqual(targetsOf(core).toSorted())
+  }
+
+  test('in every round among 13 roots, and in every third among 14', () => {
+    expectEachOnce(rootAmong(12), 1)
+    expectEachOnce(rootAmong(13), 3)
+  })
+
+  test.each<[string, (core: CoreHarness, target: string) => void]>([
+    ['is suspected', (core, target) => core.learn([suspect(target, strangersOf(core)[0]!)])],
+    ['has answered late', (core, target) => answerAfter(core, target, probe.timeout + 1)],
+    [
+      'answers only a helper',
+      (core, target) => {
+        const { seq, digest } = holdProbe(core, target)
+        const [request] = sent(core.pass(probe.timeout + 1), 'probeRequest')
+        core.hear(request!.to, { type: 'ack', seq, digest })
+      },
+    ],
+  ])('in every round when one %s, and later in every third again', (_, disturb) => {
+    const core = rootAmong(30)
+    disturb(core, targetsOf(core)[0]!)
+    expectEachOnce(core, 1)
+    core.pass(2 * suspicion.max)
+    expectEachOnce(core, 3)
+  })
+})
+
 describe('a large mesh counts as overloaded', () => {
   test('when three roots refute, and probes at the usual rate again after they have stopped', () => {
     const core = rootAmong(30)
-    const usual = probesInTwoRounds(core)
+    const usual = probesInSixRounds(core)
     overload(core)
-    expect(probesInTwoRounds(core)).toBeLessThanOrEqual(usual / 2)
+    expect(probesInSixRounds(core)).toBeLessThan(usual)
     core.pass(30_000)
-    expect(probesInTwoRounds(core)).toBe(usual)
+    expect(probesInSixRounds(core)).toBe(usual)
   })
 
   test('when three targets answer late', () => {
     const core = rootAmong(30)
-    const usual = probesInTwoRounds(core)
-    for (const peerId of targetsOf(core).slice(0, 3)) core.silent.add(peerId)
-    const probes = sent(core.pass(probe.interval), 'probe').filter(({ to }) => core.silent.has(to))
-    core.silent.clear()
-    core.pass(probe.timeout + 1)
-    for (const { to, message } of probes) core.hear(to, { type: 'ack', seq: message.seq, digest: message.digest })
-    expect(probesInTwoRounds(core)).toBeLessThanOrEqual(usual / 2)
+    const usual = probesInSixRounds(core)
+    for (const peerId of targetsOf(core).slice(0, 3)) answerAfter(core, peerId, probe.timeout + 1)
+    expect(probesInSixRounds(core)).toBeLessThan(usual)
   })
 
   test('not when two roots refute again and again, nor when three do so far apart', () => {
     const core = rootAmong(30)
-    const usual = probesInTwoRounds(core)
+    const usual = probesInSixRounds(core)
     const [first, second, third] = strangersOf(core)
     for (let round = 0; round < 8; round++) refute(core, [first!, second!])
     core.pass(suspicion.max + probe.interval)
     refute(core, [third!])
-    expect(probesInTwoRounds(core)).toBe(usual)
+    expect(probesInSixRounds(core)).toBe(usual)
   })
 
   test('but a small one never does', () => {
     const core = rootAmong(17)
-    const usual = probesInTwoRounds(core)
+    const usual = probesInSixRounds(core)
     refute(core, strangersOf(core))
-    expect(probesInTwoRounds(core)).toBe(usual)
+    expect(probesInSixRounds(core)).toBe(usual)
   })
 })
 
@@ -95,13 +137,7 @@ test.each([
   [17, suspicion.min - 100, suspicion.min + 100],
 ])('among %i roots, one answer with a delay makes a verdict take %i to %i ms', (others, least, most) => {
   const core = rootAmong(others)
-  const slow = targetsOf(core)[1]!
-  core.silent.add(slow)
-  let held
-  while (held === undefined) held = sent(core.pass(1), 'probe').find(({ to }) => to === slow)
-  core.silent.clear()
-  core.pass(probe.timeout / 2)
-  core.hear(slow, { type: 'ack', seq: held.message.seq, digest: held.message.digest })
+  answerAfter(core, targetsOf(core)[1]!, probe.timeout / 5)
   const { ms } = untilVerdict(core, () => {})
   expect(ms).toBeGreaterThanOrEqual(least)
   expect(ms).toBeLessThanOrEqual(most)
