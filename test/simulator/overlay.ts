@@ -10,7 +10,7 @@ import type { VirtualClock } from './virtual-clock.ts'
 const meshDegree = 6
 const meshLow = 4
 const meshHigh = 12
-const heartbeat = 1_000
+const heartbeat = 3_000
 /** How long a message with the same bytes counts as seen. */
 const seenTtl = 120_000
 

@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { rmSync } from 'node:fs'
 import fs, { chmod, mkdir, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
@@ -337,6 +338,17 @@ describe('watching', () => {
     const realNow = Date.now
     using _ = vi.spyOn(Date, 'now').mockImplementation(() => realNow() + 3_000)
     await expect.poll(() => addrs, patience).toEqual(['/new'])
+  })
+
+  test('restores a removed folder without waiting for the periodic rescan', async () => {
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const rendezvous = await open()
+    await rendezvous.announce(announcement('a'))
+    await new Promise((resolve) => rendezvous.watch(resolve))
+    vi.clearAllTimers()
+    rmSync(rendezvous.directory, { recursive: true })
+    await expect.poll(() => readdir(join(rendezvous.directory, 'roots')), patience).toEqual(['a.json'])
   })
 
   test('ends when it is stopped', async () => {
