@@ -7,7 +7,7 @@ import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
 import { DIAL_TIMEOUT_MS } from '../../node/network/connections/dialling.ts'
 import { startCallingNetwork } from '../../node/network/network.ts'
 import { decodeIdentity, openIdentity } from '../../node/network/security/identity.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { namesIn, readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
@@ -115,7 +115,7 @@ async function isInUse({ base, addresses, earlier }: AddressRecord, secret: Mesh
   const network = await startCallingNetwork({ identity: await openIdentity(), secret })
   const outcomes = await Promise.allSettled(
     [...addresses, ...earlier.map((address) => `${address}/p2p/${peerId}`)].map(
-      async (address) => await network.dialAddress(address, LoopTimer.signal(DIAL_TIMEOUT_MS)),
+      async (address) => await withLoopTimeout(DIAL_TIMEOUT_MS, (signal) => network.dialAddress(address, signal)),
     ),
   )
   await network.stop()

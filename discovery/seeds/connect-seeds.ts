@@ -3,7 +3,7 @@ import { pause, waitAtMost } from '../../node/async/wait-at-most.ts'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import type { Network } from '../../node/network/network.ts'
 import { currentScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import type { PeerHint } from '../core/state/input.ts'
 import { profiles } from '../records/profile.ts'
 import type { Discovery } from '../shell/discovery.ts'
@@ -113,7 +113,8 @@ class Attempt {
     if (peerId === this.#network.peerId) return hint
     checkPeerId(peerId)
     try {
-      await this.#network.connect(peerId, addrs, LoopTimer.signal(this.#dialTimeout, this.#closing.signal))
+      const dial = (signal: AbortSignal) => this.#network.connect(peerId, addrs, signal)
+      await withLoopTimeout(this.#dialTimeout, dial, { signal: this.#closing.signal })
     } catch (error) {
       // The secret may have been rotated. This fetches the new one in the background.
       if (isSecretRefused(error)) this.#discovery.report({ type: 'strange', peerId, addrs })

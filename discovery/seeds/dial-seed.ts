@@ -3,7 +3,7 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { ipOf, localInterfaces } from '../../node/network/connections/local-interfaces.ts'
 import type { Network } from '../../node/network/network.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { isOtherMember, isSecretRefused, outcomeOf } from '../shell/dial-outcome.ts'
 import { FOREIGN_PEER, isForeignPeer } from '../shell/foreign-peer.ts'
 
@@ -33,17 +33,19 @@ export async function identifySeed(
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<string> {
-  const limit = LoopTimer.signal(timeoutMs, signal)
   const tries = isLocal(address) ? 1 : SELF_DIALS
-  for (let tried = 0; tried < tries; tried++) {
-    try {
-      return await network.dialAddress(address, limit)
-    } catch (error) {
-      // libp2p does not connect a node with itself. Only its message says so: the error's name has other causes too.
-      if (!(error instanceof Error && /dial self/i.test(error.message))) throw error
+  const identify = async (limit: AbortSignal): Promise<string> => {
+    for (let tried = 0; tried < tries; tried++) {
+      try {
+        return await network.dialAddress(address, limit)
+      } catch (error) {
+        // libp2p does not connect a node with itself. Only its message says so: the error's name has other causes too.
+        if (!(error instanceof Error && /dial self/i.test(error.message))) throw error
+      }
     }
+    return network.peerId
   }
-  return network.peerId
+  return await withLoopTimeout(timeoutMs, identify, { signal })
 }
 
 /** Whether an address is one of this machine's. */

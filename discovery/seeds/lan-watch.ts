@@ -7,7 +7,7 @@ import { describeError } from '../../node/errors/errors.ts'
 import * as v from '../../node/input/shapes.ts'
 import type { Network } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { deriveFrom, type MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { localInterfaces } from '../../node/network/connections/local-interfaces.ts'
 import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
@@ -153,8 +153,8 @@ export class LanWatch {
     if (peerId === network.peerId || links.has(peerId)) return
     // The core would dial a known root at its recorded addresses, which may be stale.
     if (registry.get(peerId) !== undefined && !network.isConnected(peerId)) {
-      const signal = LoopTimer.signal(profile.dialTimeout, this.#closing.signal)
-      await network.connect(peerId, addrs, signal).catch((error: unknown) => {
+      const dial = (signal: AbortSignal) => network.connect(peerId, addrs, signal)
+      await withLoopTimeout(profile.dialTimeout, dial, { signal: this.#closing.signal }).catch((error: unknown) => {
         this.#log.debug(`a root of the local network was not reached: ${describeError(error)}`)
       })
     }

@@ -3,7 +3,7 @@ import { describeError } from '../../node/errors/errors.ts'
 import { isExternalAddress, isRelayed, withoutPeer } from '../../node/network/connections/multiaddrs.ts'
 import type { Network } from '../../node/network/network.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { type MeshTimer, startMeshInterval } from '../../node/scopes/mesh-clock.ts'
 import { isOtherMember, isSecretRefused } from '../shell/dial-outcome.ts'
 import type { Discovery } from '../shell/discovery.ts'
@@ -80,9 +80,10 @@ function presenceIn({ state: { registry } }: RedialOptions['discovery']): (root:
 /** Only an answer is passed on as a seed, because each failed seed causes several dials and an event. */
 async function redial({ network, discovery }: RedialOptions, root: KeptRoot, closing: AbortSignal): Promise<void> {
   const { peerId, addrs } = root
-  const timeout = (): AbortSignal => LoopTimer.signal(discovery.state.profile.dialTimeout, closing)
+  const withTimeout = <T>(dial: (signal: AbortSignal) => Promise<T>): Promise<T> =>
+    withLoopTimeout(discovery.state.profile.dialTimeout, dial, { signal: closing })
   try {
-    await network.connect(peerId, addrs, timeout())
+    await withTimeout((signal) => network.connect(peerId, addrs, signal))
     discovery.hint([{ peerId, addrs, eager: true }])
   } catch (error) {
     if (closing.aborted) return
@@ -91,7 +92,7 @@ async function redial({ network, discovery }: RedialOptions, root: KeptRoot, clo
     if (isSecretRefused(error)) discovery.report({ type: 'strange', peerId, addrs })
     if (!isOtherMember(error)) return
     for (const address of endpointsOf(addrs)) {
-      const other = await network.dialAddress(address, timeout()).catch(() => undefined)
+      const other = await withTimeout((signal) => network.dialAddress(address, signal)).catch(() => undefined)
       if (closing.aborted) return
       if (other !== undefined) return discovery.hint([{ peerId: other, addrs: [address], eager: true }])
     }

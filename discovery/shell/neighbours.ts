@@ -1,7 +1,7 @@
 import type { Stream } from '@libp2p/interface'
 import type { ProtocolError } from '../../node/errors/errors.ts'
 import type { Network } from '../../node/network/network.ts'
-import { LoopTimer, withLoopTimeout } from '../../node/scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { negotiate } from '../../rpc/caller/open-stream.ts'
 import { libp2pWire } from '../../rpc/wire/wire.ts'
@@ -145,8 +145,9 @@ export class Neighbours {
     const streams = this.#streams.get(peer) ?? new Set()
     const former = [...streams].filter((stream) => this.#openedHere.has(stream))
     if (former.length === 0) return
+    const open = (signal: AbortSignal) => openStream(this.#network, peer, [], signal)
     // On failure, keep the old streams.
-    const opened = await openStream(this.#network, peer, [], LoopTimer.signal(MOVE_MS)).catch(() => undefined)
+    const opened = await withLoopTimeout(MOVE_MS, open).catch(() => undefined)
     if (opened === undefined) return
     if (!former.some((stream) => streams.has(stream)))
       return opened.abort(new Error('the peer is no longer a neighbour'))

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { CallingNetwork } from '../../node/network/network.ts'
 import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { PING } from '../builtins.ts'
 import type { PartWire } from '../streams/argument-pumps.ts'
 import type { Target } from './target.ts'
@@ -234,10 +234,11 @@ export class PreopenedWires {
   }
 
   async #open(id: string): Promise<Wire | undefined> {
-    const signal = LoopTimer.signal(PREOPEN_TIMEOUT_MS)
     try {
-      const connection = await this.#network.reach(id, [], signal)
-      return libp2pWire(await connection.newStream(LANE_PROTOCOL, { signal }), this.#owners.of(id, connection))
+      return await withLoopTimeout(PREOPEN_TIMEOUT_MS, async (signal) => {
+        const connection = await this.#network.reach(id, [], signal)
+        return libp2pWire(await connection.newStream(LANE_PROTOCOL, { signal }), this.#owners.of(id, connection))
+      })
     } catch {
       // The first call opens its own wire and reports any error.
       return undefined

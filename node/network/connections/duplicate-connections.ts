@@ -7,7 +7,7 @@ import { socketOf } from '../libp2p-internals/connection-fields.ts'
 import type { NetworkOptions } from '../network-options.ts'
 import { onDemand } from './connection-kinds.ts'
 import { answers } from './unresponsive-connections.ts'
-import { LoopTimer } from '../../scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { isRelayed, relayedBy } from './multiaddrs.ts'
 
 /** Marks a temporary connection on which a relay reports the dialler's address: see nat/observed-ports.ts. */
@@ -187,10 +187,11 @@ function isRetired({ streams }: Connection): boolean {
 /** Asks the peer to open no more streams on a connection. Returns false on a timeout. */
 async function markRetired(connection: Connection): Promise<boolean> {
   if (isRetired(connection)) return true
-  const signal = LoopTimer.signal(ANSWER_MS)
-  // A peer without this protocol keeps using its oldest connection.
-  await connection.newStream(SURPLUS_PROTOCOL, { signal }).catch(() => {})
-  return !signal.aborted
+  return await withLoopTimeout(ANSWER_MS, async (signal) => {
+    // A peer without this protocol keeps using its oldest connection.
+    await connection.newStream(SURPLUS_PROTOCOL, { signal }).catch(() => {})
+    return !signal.aborted
+  })
 }
 
 function unmark({ streams }: Connection): void {

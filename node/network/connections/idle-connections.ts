@@ -5,7 +5,7 @@ import { waitAtMost } from '../../async/wait-at-most.ts'
 import { describeError } from '../../errors/errors.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { stopTimer } from '../../scopes/clock.ts'
-import { LoopTimer } from '../../scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { type MeshTimer, startMeshInterval } from '../../scopes/mesh-clock.ts'
 import { onDemand } from './connection-kinds.ts'
 import type { Dialling } from './dialling.ts'
@@ -160,7 +160,7 @@ export class IdleConnections {
   async #ask(use: Use, connection: Connection): Promise<void> {
     if (!(await this.#canDial(use))) return
     const known = new Set(this.#streamsOf(use))
-    const stream = await connection.newStream(IDLE_PROTOCOL, { signal: LoopTimer.signal(IDLE_ANSWER_MS) })
+    const stream = await withLoopTimeout(IDLE_ANSWER_MS, (signal) => connection.newStream(IDLE_PROTOCOL, { signal }))
     known.add(stream)
     const isAgreed = await waitAtMost(IDLE_ANSWER_MS, nextSignal(stream))
     if (isAgreed !== true) return stream.abort(new Error('the peer has not agreed'))

@@ -6,7 +6,7 @@ import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { ownIpOf } from '../libp2p-internals/connection-fields.ts'
 import { firstToAnswer } from '../connections/dial-race.ts'
 import type { Libp2pComponents } from '../connections/dialling.ts'
-import { LoopTimer } from '../../scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { interfacesFingerprint, ipOf, isOwn, localInterfaces } from '../connections/local-interfaces.ts'
 import { isExternalAddress, withoutPeer } from '../connections/multiaddrs.ts'
 import { readAddress } from './observed-ports.ts'
@@ -46,27 +46,30 @@ export async function serveDialBack(node: Libp2p, parts: Libp2pComponents, closi
   const answer = async (stream: Stream, { remotePeer, remoteAddr }: Connection): Promise<void> => {
     const peer = remotePeer.toString()
     const frames = lpStream(stream, { maxDataLength: MAX_REQUEST_BYTES })
-    const over = LoopTimer.signal(DIAL_BACK_MS, closing)
-    const isBusy = dialled.has(peer) || dialled.size >= MAX_DIALLED_BACK
-    try {
-      if (isBusy) throw new Error('too many dial-back requests')
-      dialled.add(peer)
-      const ended = once(over, 'abort')
-      void ended.then(() => dialled.delete(peer))
-      const asked = await frames.read({ signal: over })
-      const announced = Buffer.from(asked.subarray()).toString().split('\n')
-      const found = await reach(
-        peer,
-        candidateAddresses(announced, withoutPeer(remoteAddr), ownPorts(node, parts)),
-        over,
-      )
-      // A faster failure would reveal which ports of other hosts are open.
-      if (found === '' && !over.aborted) await ended
-      await frames.write(Buffer.from(found), { signal: LoopTimer.signal(DIAL_BACK_MS) })
-      await stream.close({ signal: LoopTimer.signal(DIAL_BACK_MS) })
-    } catch (error) {
-      stream.abort(error as Error)
+    const serve = async (over: AbortSignal): Promise<void> => {
+      const ended = once(over, 'abort').then(() => dialled.delete(peer))
+      try {
+        const asked = await frames.read({ signal: over })
+        const announced = Buffer.from(asked.subarray()).toString().split('\n')
+        const candidates = candidateAddresses(announced, withoutPeer(remoteAddr), ownPorts(node, parts))
+        const found = await reach(peer, candidates, over)
+        // A faster failure would reveal which ports of other hosts are open.
+        if (found === '') await ended
+        await withLoopTimeout(DIAL_BACK_MS, async (signal) => {
+          await frames.write(Buffer.from(found), { signal })
+          await stream.close({ signal })
+        })
+      } catch (error) {
+        stream.abort(error as Error)
+      }
+      // A request holds its place for the whole timeout, which limits the rate of dials.
+      await ended
     }
+    if (closing.aborted) return stream.abort(new Error('the relay is closing'))
+    if (dialled.has(peer) || dialled.size >= MAX_DIALLED_BACK)
+      return stream.abort(new Error('too many dial-back requests'))
+    dialled.add(peer)
+    await withLoopTimeout(DIAL_BACK_MS, serve, { signal: closing })
   }
 
   await node.handle(

@@ -9,7 +9,7 @@ import { firstToAnswer } from '../connections/dial-race.ts'
 import type { Libp2pComponents } from '../connections/dialling.ts'
 import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
-import { LoopTimer } from '../../scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { localInterfaces } from '../connections/local-interfaces.ts'
 import { isOfThisMachine, relayIn } from '../connections/multiaddrs.ts'
 import { MAX_SEEN_BYTES, readAddress, type ObservedPort, ObservedPorts } from './observed-ports.ts'
@@ -56,9 +56,9 @@ export class HolePunching {
 
   /** Makes one attempt. The relayed connection stays open as a fallback. */
   async begin(connection: Connection): Promise<void> {
-    const signal = LoopTimer.signal(PUNCH_MS, this.#closing)
+    const open = (signal: AbortSignal) => connection.newStream(PUNCH_PROTOCOL, { signal, runOnLimitedConnection: true })
     try {
-      const stream = await connection.newStream(PUNCH_PROTOCOL, { signal, runOnLimitedConnection: true })
+      const stream = await withLoopTimeout(PUNCH_MS, open, { signal: this.#closing })
       await this.#punch(stream, connection, 'lead')
     } catch (error) {
       this.#logFailure(connection, error)
@@ -68,8 +68,7 @@ export class HolePunching {
   async #punch(stream: Stream, connection: Connection, role: 'lead' | 'follow'): Promise<void> {
     const frames = lpStream(stream, { maxDataLength: MAX_SEEN_BYTES })
     const peer = connection.remotePeer.toString()
-    const signal = LoopTimer.signal(PUNCH_MS, this.#closing)
-    try {
+    const attempt = async (signal: AbortSignal): Promise<void> => {
       if (this.#peers.has(peer) || this.#peers.size >= MAX_PUNCHING)
         throw new Error('too many hole punching attempts are in progress')
       const relay = relayIn(connection.remoteAddr.toString())
@@ -88,6 +87,9 @@ export class HolePunching {
         this.#peers.delete(peer)
       }
       await stream.close({ signal })
+    }
+    try {
+      await withLoopTimeout(PUNCH_MS, attempt, { signal: this.#closing })
     } catch (error) {
       stream.abort(error as Error)
       this.#logFailure(connection, error)

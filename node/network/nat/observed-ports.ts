@@ -4,7 +4,7 @@ import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { firstToAnswer } from '../connections/dial-race.ts'
 import type { Libp2pComponents } from '../connections/dialling.ts'
-import { LoopTimer } from '../../scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { ipOf } from '../connections/local-interfaces.ts'
 import { OBSERVED_ADDRESS_PROTOCOL } from '../connections/duplicate-connections.ts'
 
@@ -29,11 +29,10 @@ export interface ObservedPort {
 /** Serves observed-address requests, so that members can learn their address outside their NAT. */
 export async function serveObservedAddress(node: Libp2p): Promise<void> {
   await node.handle(OBSERVED_ADDRESS_PROTOCOL, (stream, { remoteAddr }) => {
-    const signal = LoopTimer.signal(SEEN_MS)
-    void lpStream(stream)
-      .write(Buffer.from(remoteAddr.toString()), { signal })
-      .then(async () => await stream.close({ signal }))
-      .catch((error: Error) => stream.abort(error))
+    void withLoopTimeout(SEEN_MS, async (signal) => {
+      await lpStream(stream).write(Buffer.from(remoteAddr.toString()), { signal })
+      await stream.close({ signal })
+    }).catch((error: Error) => stream.abort(error))
   })
 }
 
@@ -59,7 +58,10 @@ export class ObservedPorts {
    * @throws Error when the relay is unreachable or does not answer
    */
   async use<T>(relay: string, signal: AbortSignal, work: (port: ObservedPort) => Promise<T>): Promise<T> {
-    const entry = this.#open.get(relay) ?? { users: 0, made: this.#make(relay) }
+    const entry = this.#open.get(relay) ?? {
+      users: 0,
+      made: withLoopTimeout(SEEN_MS, (limit) => this.#make(relay, limit), { signal: this.#closing }),
+    }
     this.#open.set(relay, entry)
     entry.users += 1
     try {
@@ -78,8 +80,7 @@ export class ObservedPorts {
     }
   }
 
-  async #make(relay: string): Promise<ObservedPort & { connection: Connection }> {
-    const signal = LoopTimer.signal(SEEN_MS, this.#closing)
+  async #make(relay: string, signal: AbortSignal): Promise<ObservedPort & { connection: Connection }> {
     const localAddress = relay.startsWith('/ip6/') ? '::' : '0.0.0.0'
     for (let tried = 1; ; tried++) {
       const localPort = randomInt(FIRST_PORT, LAST_PORT + 1)

@@ -2,7 +2,7 @@ import { ExponentialBackoff, jitter } from '../../async/backoff.ts'
 import type { Network } from '../network.ts'
 import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
-import { LoopTimer } from '../../scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { interfacesFingerprint } from '../connections/local-interfaces.ts'
 import { isExternalAddress, withPeer } from '../connections/multiaddrs.ts'
 
@@ -84,7 +84,7 @@ export class RelayReservations {
       if (this.#closing.signal.aborted || this.#isDone()) break
       if (this.#isSettled(relay.peerId)) continue
       try {
-        await this.#settle(relay)
+        await withLoopTimeout(ASK_MS, (signal) => this.#settle(relay, signal), { signal: this.#closing.signal })
         if (!this.#isSettled(relay.peerId)) continue
         this.#backoff.reset()
         this.#warned = false
@@ -98,11 +98,10 @@ export class RelayReservations {
     else if (this.#unlessReached) this.#later(DIAL_BACK_AGAIN_MS)
   }
 
-  async #settle({ peerId, addrs }: Relay): Promise<void> {
+  async #settle({ peerId, addrs }: Relay, signal: AbortSignal): Promise<void> {
     const outside = addrs.find(isExternalAddress) ?? addrs[0]
     if (outside === undefined) throw new Error('the relay has no address')
     const address = withPeer(outside, peerId)
-    const signal = LoopTimer.signal(ASK_MS, this.#closing.signal)
     await this.#network.reach(peerId, addrs, signal)
     if (this.#unlessReached) {
       const interfaces = this.#interfaces

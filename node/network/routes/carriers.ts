@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import type { Connection, Libp2p } from '@libp2p/interface'
-import { LoopTimer } from '../../scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { onAbort } from '../../scopes/on-abort.ts'
 import { announcedAddresses } from '../connections/announced-addresses.ts'
 import { onDemand } from '../connections/connection-kinds.ts'
@@ -82,7 +82,7 @@ export async function reverse(
     const { status } = await ask(root, { verb: 'reverse', peer }, own, () => route.dialling.noteAccepted(peer, own))
     if (status !== 'ok') throw new NotDialled(status)
     // The dialler's handshake ends first.
-    await once(LoopTimer.signal(DIAL_TIMEOUT_MS, own), 'abort')
+    await withLoopTimeout(DIAL_TIMEOUT_MS, (limit) => once(limit, 'abort'), { signal: own })
     throw new Error('the connection that the peer has opened has not arrived')
   })
 }

@@ -4,7 +4,7 @@ import { lpStream } from '@libp2p/utils'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
-import { LoopTimer, withLoopTimeout } from '../../scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { deriveFrom, MAX_SECRETS, type MeshSecrets } from './mesh-secrets.ts'
 import { NOISE_PROTOCOL } from './secret-noise.ts'
 
@@ -88,14 +88,16 @@ export class ExpiredSecretConnections {
 
   async #respond(stream: Stream, verifier: string): Promise<void> {
     this.#responding++
-    const signal = LoopTimer.signal(SHOW_WITHIN_MS, this.#closing.signal)
-    try {
+    const prove = async (signal: AbortSignal): Promise<void> => {
       const frames = lpStream(stream, { maxDataLength: BYTES })
       const nonce = (await frames.read({ signal })).subarray()
       await this.#renew()
       const proofs = this.#secrets.valid().map(({ secret }) => proof(secret, nonce, verifier, this.#self))
       await frames.write(Buffer.concat(proofs), { signal })
       await stream.close({ signal })
+    }
+    try {
+      await withLoopTimeout(SHOW_WITHIN_MS, prove, { signal: this.#closing.signal })
     } catch (error) {
       stream.abort(error as Error)
     } finally {

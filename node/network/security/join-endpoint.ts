@@ -6,7 +6,7 @@ import { createLibp2p } from 'libp2p'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import type { Identity } from './identity.ts'
 import { MAX_HANDSHAKE_MS } from '../connections/inbound-handshakes.ts'
-import { LoopTimer, withLoopTimeout } from '../../scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { deriveFrom, MAX_SECRETS } from './mesh-secrets.ts'
 import { offerKeys, takeOffer } from './secret-offer.ts'
 import { throwIfWrongPeer } from './wrong-peer.ts'
@@ -57,7 +57,8 @@ export function joinEncrypter(endpoint: JoinEndpoint): (components: Components) 
       if (active >= MAX_VISITS) throw new Error(`${MAX_VISITS} join requests are already in progress`)
       active++
       try {
-        await receive(endpoint, components, stream, options)
+        const visit = (signal: AbortSignal) => receive(endpoint, components, stream, options, signal)
+        await withLoopTimeout(VISIT_TIMEOUT_MS, visit, { signal: options.signal })
       } finally {
         active--
       }
@@ -137,8 +138,8 @@ async function receive(
   components: Components,
   stream: MessageStream,
   options: SecureConnectionOptions,
+  signal: AbortSignal,
 ): Promise<void> {
-  const signal = LoopTimer.signal(VISIT_TIMEOUT_MS, options.signal)
   const keys = endpoint.keys().slice(0, MAX_DOOR_KEYS)
   const key = keys[await takeOffer(stream, keys.map(offerKeyOf), { signal })]!
   const { connection, remotePeer } = await joinNoise(key)(components).secureInbound(stream, {
@@ -150,7 +151,7 @@ async function receive(
   const request = (await frames.read({ signal })).subarray()
   await frames.write(await endpoint.answer(request, remotePeer.toString(), key), { signal })
   // Returning aborts the connection, so wait for the joiner to read the response and disconnect.
-  await frames.read({ signal: LoopTimer.signal(LEAVE_MS) }).catch(() => {})
+  await withLoopTimeout(LEAVE_MS, (limit) => frames.read({ signal: limit })).catch(() => {})
 }
 
 async function ask(

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { on } from 'node:events'
 import { connect } from 'node:net'
 import type { ConnectionEncrypter } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
@@ -6,7 +7,7 @@ import { tcp } from '@libp2p/tcp'
 import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
   type JoinEndpoint,
   JOIN_PROTOCOL,
@@ -19,7 +20,6 @@ import { type Network, startNetwork } from '../../../../node/network/network.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 import { deriveFrom } from '../../../../node/network/security/mesh-secrets.ts'
 import { offerKeys } from '../../../../node/network/security/secret-offer.ts'
-import { LoopTimer } from '../../../../node/scopes/loop-timer.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 import { within } from '../../../support/within.ts'
@@ -164,19 +164,18 @@ describe('the join endpoint', () => {
   // Security: Stall the join endpoint
   test('closes a silent connection after VISIT_TIMEOUT_MS', async () => {
     await using network = await hostWithDoor()
-    const timeout = new AbortController()
-    const signal = LoopTimer.signal.bind(LoopTimer)
-    using timers = vi.spyOn(LoopTimer, 'signal')
-    timers.mockImplementation((ms) => (ms === VISIT_TIMEOUT_MS ? timeout.signal : signal(ms)))
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    onTestFinished(() => void vi.useRealTimers())
     const [, port] = /\/tcp\/(\d+)/.exec(ports(network)[0]!)!
     const socket = connect(Number(port), '127.0.0.1')
     const line = (text: string): Buffer => Buffer.concat([Buffer.of(text.length + 1), Buffer.from(`${text}\n`)])
     socket.write(Buffer.concat([line('/multistream/1.0.0'), line(JOIN_PROTOCOL)]))
-    socket.resume()
     socket.on('error', () => {})
-    await eventually('the timeout runs', () => timers.mock.calls.some(([ms]) => ms === VISIT_TIMEOUT_MS))
+    for await (const [data] of on(socket, 'data')) if (String(data).includes(JOIN_PROTOCOL)) break
+    await vi.advanceTimersByTimeAsync(VISIT_TIMEOUT_MS - 1_000)
     expect(socket.closed).toBe(false)
-    timeout.abort(new Error('the time is up'))
+    await vi.advanceTimersByTimeAsync(2_000)
+    vi.useRealTimers()
     await eventually('the socket is closed', () => socket.closed)
   })
 })
