@@ -71,7 +71,7 @@ export type Command =
   | { readonly type: 'deploy'; readonly windowMs: number; readonly logsRequests: boolean }
   | { readonly type: 'start' }
   | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
-  | { readonly type: 'roots'; readonly what: 'pairs' | 'many' }
+  | { readonly type: 'roots'; readonly what: 'idle' | 'pairs' | 'many' | 'most' }
   | { readonly type: 'profile'; readonly command: Command; readonly caller: string; readonly callee: string }
 
 /** Measured values by metric. */

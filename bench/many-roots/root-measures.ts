@@ -5,6 +5,10 @@ import type { Measure, RowPlan, Target } from '../runner/measure.ts'
 const NONE = { atMost: 0 }
 
 export const ROOT_MEASURES: readonly Measure[] = [
+  measure('idle', [
+    row('idleCpu', 'CPU of an idle root among 24', '%'),
+    row('idleOver', '  over 0.6.0', '×', { atMost: 0.7 }),
+  ]),
   measure('pairs', [
     row('share', 'connected pairs of 48 roots, one publisher', '×', { atMost: 0.5 }),
     row('early', '  just after their start', '×'),
@@ -21,9 +25,16 @@ export const ROOT_MEASURES: readonly Measure[] = [
     row('removed', 'living roots declared dead, with 11 killed', '', NONE),
     row('ran', 'roots that ran all this without a fault', '', { atLeast: 100 }),
   ]),
+  measure('most', [
+    row('mostRoots', 'roots with a topic and a service', '', { atLeast: 200 }),
+    row('mostCalls', '  calls of the survivors', ''),
+    row('mostFailures', '  failed calls', '', NONE),
+    row('mostLost', '  lost messages', '', NONE),
+    row('mostRemoved', '  living roots declared dead, with 11 killed', '', NONE),
+  ]),
 ]
 
-function measure(what: 'pairs' | 'many', rows: readonly RowPlan[]): Measure {
+function measure(what: 'idle' | 'pairs' | 'many' | 'most', rows: readonly RowPlan[]): Measure {
   return {
     id: `roots-${what}`,
     pairs: ['roots'],

@@ -1,23 +1,43 @@
 // Measures meshes of many real roots, each as on a host of its own, with the installed package.
 import { setTimeout as delay } from 'node:timers/promises'
+import { profiles } from '../../discovery/records/profile.ts'
 import { Load } from '../../test/hosts/support/many-roots-load.ts'
 import { ManyRoots } from '../../test/hosts/support/many-roots.ts'
+import { asPackage } from '../../test/package/support/builds.ts'
 import { type Command, type Reading, serve } from '../driver.ts'
 
 const isBrief = process.env['GREENROOM_BENCH_BRIEF'] === '1'
+const IDLE = isBrief ? 8 : 24
 const SOME = isBrief ? 20 : 48
 const MANY = Number(process.env['GREENROOM_BENCH_MANY_ROOTS'] ?? (isBrief ? 20 : 100))
+const MOST = isBrief ? 20 : 200
+/** Roots that start at once where the start is not the subject. */
+const AT_ONCE = 3
 const CODE_HOSTS = Number(process.env['GREENROOM_BENCH_CODE_HOSTS'] ?? 10)
 /** Milliseconds in which a mesh drops the links that it no longer needs, and closes their connections. */
 const REST_MS = isBrief ? 0 : 60_000
 /** Milliseconds of steady work between the steps. After the kills, it covers the longest suspicion. */
 const WORK_MS = isBrief ? 0 : 20_000
+/** Milliseconds over which idle CPU time is read. It is a multiple of the periods of a root's timers. */
+const IDLE_MS = isBrief ? 1_000 : 30_000
+/** Milliseconds that a suspicion may last in an overloaded mesh. */
+const VERDICT_MS = isBrief ? 0 : 2 * profiles.lan.suspicion.max
 
 await serve(measure, new Promise(() => {}))
 
 async function measure(command: Command): Promise<Reading> {
   if (command.type !== 'roots') throw new Error('this pair measures only many roots')
-  return command.what === 'pairs' ? await connectedPairs() : await manyRoots()
+  return await { idle: idleRoots, pairs: connectedPairs, many: manyRoots, most: mostRoots }[command.what]()
+}
+
+/** Both meshes run at once, so that a slow machine slows both. */
+async function idleRoots(): Promise<Reading> {
+  await using ours = await ManyRoots.open(IDLE, (await asPackage()).folder)
+  await using released = await ManyRoots.open(IDLE, (await asPackage('0.6.0')).folder)
+  await Promise.all([ours, released].map(async (mesh) => await mesh.start(1, { atOnce: AT_ONCE })))
+  await delay(REST_MS)
+  const [idleCpu, releasedCpu] = await Promise.all([cpuOfEach(ours, IDLE_MS), cpuOfEach(released, IDLE_MS)])
+  return { idleCpu, idleOver: idleCpu / releasedCpu }
 }
 
 async function connectedPairs(): Promise<Reading> {
@@ -45,7 +65,9 @@ async function manyRoots(): Promise<Reading> {
   await delay(WORK_MS)
   await load.deploy()
   await load.startCalls()
-  const cpu = await cpuOfEach(mesh)
+  // The first calls dial.
+  await delay(WORK_MS)
+  const cpu = await cpuOfEach(mesh, WORK_MS)
   await load.killTenAndSeed()
   await delay(WORK_MS)
   const { calls, failures, lost, wronglyRemoved } = await load.stop()
@@ -54,17 +76,45 @@ async function manyRoots(): Promise<Reading> {
   return { startS, seed, subscribeS, over: subscribeS / startS, cpu, calls, ...faults, ran }
 }
 
-/** The mean CPU time of a root during steady work, in percent of a core. */
-async function cpuOfEach(mesh: ManyRoots): Promise<number> {
+/** The largest mesh has lighter work, since even at rest it takes much of two cores. */
+async function mostRoots(): Promise<Reading> {
+  await using mesh = await ManyRoots.open(MOST)
+  const step = async (title: string, work: () => Promise<unknown>): Promise<void> => {
+    const seconds = await secondsFor(work)
+    const removed = await mesh.wronglyRemoved()
+    console.error(`${title}: ${seconds.toFixed(0)} s; ${removed.length} living roots declared dead so far`)
+  }
+  await step('the hosts start', () => mesh.start(CODE_HOSTS, { atOnce: AT_ONCE, upTo: CODE_HOSTS }))
+  const load = new Load(mesh)
+  await step('the service is deployed', () => load.deploy())
+  await step('the other roots start', () => mesh.start(CODE_HOSTS, { atOnce: AT_ONCE }))
+  await step('all subscribe', () => load.subscribe())
+  load.startMessages()
+  const survivors = mesh.roots.slice(1, -10)
+  await Promise.all([
+    step('the survivors call', () => load.callService(survivors)),
+    step('ten and the seed are killed, until all know', () => load.killTenAndSeed()).then(() => delay(VERDICT_MS)),
+  ])
+  const { calls, failures, lost, wronglyRemoved } = await load.stop()
+  for (const failure of new Set(failures)) console.error(failure)
+  return {
+    mostRoots: MOST,
+    mostCalls: calls,
+    mostFailures: failures.length,
+    mostLost: lost,
+    mostRemoved: wronglyRemoved.length,
+  }
+}
+
+/** The mean CPU time of a root over the next `ms`, in percent of a core. */
+async function cpuOfEach(mesh: ManyRoots, ms: number): Promise<number> {
   const total = async (): Promise<number> => (await mesh.askAll('cpuMs')).reduce((sum, ms) => sum + ms, 0)
-  // The first calls dial.
-  await delay(WORK_MS)
   const [before, began] = [await total(), performance.now()]
-  await delay(WORK_MS)
+  await delay(ms)
   return (100 * ((await total()) - before)) / (performance.now() - began) / mesh.roots.length
 }
 
-async function secondsFor(work: () => Promise<void>): Promise<number> {
+async function secondsFor(work: () => Promise<unknown>): Promise<number> {
   const began = performance.now()
   await work()
   return (performance.now() - began) / 1_000

@@ -1,11 +1,13 @@
 // What is done with a mesh of many roots, in the benchmark and in the tests.
 import { setTimeout as delay } from 'node:timers/promises'
+import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
 import type { ManyRoots, Root } from './many-roots.ts'
 
 const TOPIC = 'news'
 /** Milliseconds between messages, and between a root's calls to the service and to an entity. */
 const MESSAGE_PERIOD_MS = 5_000
 const CALL_PERIOD_MS = 10_000
+const CALLERS_AT_ONCE = 3
 const DEPLOYED_HOSTS = 5
 
 /** What all living roots together have seen. */
@@ -57,6 +59,11 @@ export class Load {
   /** One root after another, because each loads code and dials for its first calls. */
   async startCalls(): Promise<void> {
     for (const root of this.#mesh.roots) await root.ask('startCalls', CALL_PERIOD_MS)
+  }
+
+  /** Each of these roots calls the service once. */
+  async callService(callers: readonly Root[]): Promise<void> {
+    await mapConcurrently(callers, CALLERS_AT_ONCE, async (root) => await root.ask('callService'))
   }
 
   /** Kills the ten youngest roots at once, and then the seed. Resolves when all others have noticed. */

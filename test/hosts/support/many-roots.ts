@@ -1,9 +1,10 @@
 // A mesh of real roots from the installed package, each in a network namespace with files of its own.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
 import { fixtureScript } from '../../support/fixture-source.ts'
 import { execute, newProject, shellEnvironment } from '../../support/installed.ts'
 import { type Postgres, startPostgres } from '../../support/postgres.ts'
@@ -14,7 +15,8 @@ import { type Host, makeNetwork, type Network } from './network.ts'
 const AS_UP = { history: true, allowCode: true }
 /** The router's address on the link to the first host. */
 const ROUTER = '198.18.1.1'
-const COMMAND = 'node_modules/greenroom/dist/cli/index.js'
+const PACKAGE = 'node_modules/greenroom'
+const COMMAND = `${PACKAGE}/dist/cli/index.js`
 
 type Answer = { readonly id: number; readonly value?: unknown; readonly error?: string }
 
@@ -90,13 +92,22 @@ export class ManyRoots implements AsyncDisposable {
   readonly #database: Postgres
   readonly #stack: AsyncDisposableStack
   readonly #home: string
+  readonly #wronglyRemoved = new Set<string>()
 
-  /** Makes the hosts and the database, but starts no root. */
-  static async open(hosts: number): Promise<ManyRoots> {
+  /**
+   * Makes the hosts and the database, but starts no root.
+   *
+   * @param build the folder of a compiled package, which replaces the installed one
+   */
+  static async open(hosts: number, build?: string): Promise<ManyRoots> {
     await using stack = new AsyncDisposableStack()
     const project = await newProject({ manifest: { name: 'shop', type: 'module' }, packages: ['pg@8.23.1'] })
     const home = mkdtempSync(join(tmpdir(), 'greenroom-roots-'))
     for (const folder of [project, home]) stack.defer(() => rmSync(folder, { recursive: true, force: true }))
+    if (build !== undefined) {
+      rmSync(join(project, PACKAGE), { recursive: true })
+      symlinkSync(build, join(project, PACKAGE))
+    }
     writeFileSync(join(project, 'root.js'), fixtureScript(new URL('../fixtures/many-roots/root.ts', import.meta.url)))
     writeFileSync(join(project, 'shop.js'), fixtureScript(new URL('../fixtures/many-roots/shop.ts', import.meta.url)))
     writeFileSync(join(home, 'secret'), 'ab'.repeat(32), { mode: 0o600 })
@@ -120,15 +131,18 @@ export class ManyRoots implements AsyncDisposable {
   }
 
   /**
-   * Starts a root on each host, one after another, and waits until each knows all.
+   * Starts a root on each host that has none yet, and waits until each knows all.
    *
    * @param codeHosts how many of the oldest keep a history and accept code
+   * @param upTo the number of the last host
    */
-  async start(codeHosts = 10): Promise<void> {
-    const [first, ...others] = this.network.hosts
-    await this.#startOn(first!, AS_UP)
-    for (const host of others)
-      await this.#startOn(host, { join: [`${first!.address}:4001`], ...(host.number <= codeHosts && AS_UP) })
+  async start(codeHosts = 10, { atOnce = 1, upTo = Infinity } = {}): Promise<void> {
+    const { hosts } = this.network
+    const seed = hosts[0]!
+    if (this.roots.length === 0) await this.#startOn(seed, AS_UP)
+    await mapConcurrently(hosts.slice(this.roots.length, upTo), atOnce, async (host) => {
+      await this.#startOn(host, { join: [`${seed.address}:4001`], ...(host.number <= codeHosts && AS_UP) })
+    })
     await this.untilAgreed()
   }
 
@@ -169,15 +183,21 @@ export class ManyRoots implements AsyncDisposable {
 
   /** Kills these roots at once. */
   async kill(doomed: readonly Root[]): Promise<void> {
+    await this.#noteRemovals()
     this.roots = this.roots.filter((root) => !doomed.includes(root))
     for (const root of doomed) root.kill()
     await Promise.all(doomed.map(({ exited }) => exited))
   }
 
-  /** The living roots that any root has ever removed from its registry. */
+  /** The roots that any root has removed from its registry while they lived. */
   async wronglyRemoved(): Promise<string[]> {
+    await this.#noteRemovals()
+    return [...this.#wronglyRemoved]
+  }
+
+  async #noteRemovals(): Promise<void> {
     const removed = new Set((await this.askAll('removed')).flat())
-    return this.roots.map(({ name }) => name).filter((name) => removed.has(name))
+    for (const { name } of this.roots) if (removed.has(name)) this.#wronglyRemoved.add(name)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -17,6 +17,8 @@ export interface RootCommands {
   publish(topic: string): void
   /** Waits until it has received this many messages in all, or was told of their loss. */
   untilReceived(count: number): void
+  /** Calls the service once. */
+  callService(): void
   /** Calls the service and an entity now, and then once in each period. */
   startCalls(periodMs: number): void
   stopCalls(): void
