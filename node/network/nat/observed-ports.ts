@@ -9,7 +9,7 @@ import { ipOf } from '../connections/local-interfaces.ts'
 import { OBSERVED_ADDRESS_PROTOCOL } from '../connections/duplicate-connections.ts'
 
 /** Timeout in milliseconds for an observed-address request, on both sides. @limit Protocol */
-export const SEEN_MS = 5_000
+const SEEN_MS = 5_000
 /** Maximum bytes in an address. @limit Protocol */
 export const MAX_SEEN_BYTES = 128
 

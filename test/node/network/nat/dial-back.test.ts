@@ -13,7 +13,7 @@ import {
 } from '../../../../node/network/nat/dial-back.ts'
 import type { Libp2pComponents } from '../../../../node/network/connections/dialling.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
-import { LoopTimer } from '../../../../node/scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../../../node/scopes/loop-timer.ts'
 import { eventually } from '../../../support/eventually.ts'
 
 /** Those of this machine, which has a container. */
@@ -30,12 +30,17 @@ vi.mock('../../../../node/network/connections/local-interfaces.ts', async (origi
   interfacesFingerprint: () => [...interfaces.keys()].join(),
 }))
 
+vi.mock('../../../../node/scopes/loop-timer.ts', async (original) => {
+  const real = await original<{ withLoopTimeout: typeof withLoopTimeout }>()
+  return { ...real, withLoopTimeout: vi.fn(real.withLoopTimeout) }
+})
+
+afterEach(() => void vi.mocked(withLoopTimeout).mockReset())
 afterEach(() => void vi.restoreAllMocks())
 
 /** Lets DIAL_BACK_MS pass in a moment. */
 function hurry(): void {
-  const timeout = AbortSignal.timeout.bind(AbortSignal)
-  vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) => timeout(ms === DIAL_BACK_MS ? 100 : ms))
+  vi.mocked(withLoopTimeout).mockImplementation((ms, work) => work(AbortSignal.timeout(ms === DIAL_BACK_MS ? 100 : ms)))
 }
 
 type Handler = (stream: Stream, connection: Connection) => void
@@ -162,8 +167,8 @@ test('addresses that only the relay can reach do not count: its own and its cont
 // Security: Scan ports by dial-back
 test('a failed dial-back is reported only after DIAL_BACK_MS, so timing reveals no open ports', async () => {
   const over = new AbortController()
-  vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) =>
-    ms === DIAL_BACK_MS ? over.signal : new AbortController().signal,
+  vi.mocked(withLoopTimeout).mockImplementation((ms, work) =>
+    work(ms === DIAL_BACK_MS ? over.signal : new AbortController().signal),
   )
   let refused = 0
   const handler = await relaying(async () => {
@@ -214,8 +219,8 @@ test('a relay dials only a few ports, on other machines, and verifies the member
 
 test(`a silent dial-back times out after DIAL_BACK_MS (${DIAL_BACK_MS} ms), and MAX_DIALLED_BACK (${MAX_DIALLED_BACK}) run at a time`, async () => {
   const late = new AbortController()
-  vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) =>
-    ms === DIAL_BACK_MS ? late.signal : new AbortController().signal,
+  vi.mocked(withLoopTimeout).mockImplementation((ms, work) =>
+    work(ms === DIAL_BACK_MS ? late.signal : new AbortController().signal),
   )
   let dials = 0
   const handler = await relaying(async (_, signal) => {

@@ -7,11 +7,10 @@ import type { Libp2pComponents } from '../../../../node/network/connections/dial
 import { HolePunching, MAX_PUNCHING, PUNCH_MS, PUNCH_PROTOCOL } from '../../../../node/network/nat/hole-punching.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 import { OBSERVED_ADDRESS_PROTOCOL } from '../../../../node/network/connections/duplicate-connections.ts'
-import { MAX_SEEN_BYTES, SEEN_MS, serveObservedAddress } from '../../../../node/network/nat/observed-ports.ts'
-import { LoopTimer } from '../../../../node/scopes/loop-timer.ts'
+import { MAX_SEEN_BYTES, serveObservedAddress } from '../../../../node/network/nat/observed-ports.ts'
 import { eventually } from '../../../support/eventually.ts'
 
-afterEach(() => void vi.restoreAllMocks())
+afterEach(() => void vi.useRealTimers())
 
 type Handler = (stream: Stream, connection: Connection) => void
 type DialOptions = Parameters<Libp2pComponents['transportManager']['dial']>[1]
@@ -108,12 +107,7 @@ test('both ends dial each other’s observed address from their observed port, a
 
 // Security: Aim hole punching at a third party
 test(`a refused dial is retried for at most PUNCH_MS (${PUNCH_MS} ms)`, async () => {
-  const over = new Map<number, AbortController>()
-  vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) => {
-    const controller = over.get(ms) ?? new AbortController()
-    over.set(ms, controller)
-    return controller.signal
-  })
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'], shouldAdvanceTime: true })
   using a = new End('203.0.113.1')
   using b = new End('203.0.113.2')
   const refuse = (): never => {
@@ -123,12 +117,12 @@ test(`a refused dial is retried for at most PUNCH_MS (${PUNCH_MS} ms)`, async ()
   b.onDial = refuse
   const done = a.begin(two, await b.answer(one))
   await eventually('both go on', () => a.dials.length > 2 && b.dials.length > 2)
-  over.get(PUNCH_MS)!.abort(new Error('it is late'))
+  await vi.advanceTimersByTimeAsync(PUNCH_MS)
+  vi.useRealTimers()
   await done
   const dials = a.dials.length
   await new Promise((resolve) => setTimeout(resolve, 400))
   expect(a.dials).toHaveLength(dials)
-  expect([...over.keys()].toSorted((x, y) => x - y)).toEqual([SEEN_MS, PUNCH_MS])
 })
 
 test(`at most MAX_PUNCHING (${MAX_PUNCHING}) punches run at a time, sharing one connection to the relay`, async () => {

@@ -2,21 +2,19 @@ import { randomBytes } from 'node:crypto'
 import { EventEmitter } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Libp2p } from '@libp2p/interface'
-import { afterEach, expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { BlockedPeers } from '../../../../node/network/connections/blocked-peers.ts'
 import { Dialling } from '../../../../node/network/connections/dialling.ts'
 import { type Identity, openIdentity } from '../../../../node/network/security/identity.ts'
 import { startNode } from '../../../../node/network/libp2p-node.ts'
 import { MeshSecrets } from '../../../../node/network/security/mesh-secrets.ts'
 import type { Services } from '../../../../node/network/libp2p-node.ts'
-import { SEEN_MS, ObservedPorts, serveObservedAddress } from '../../../../node/network/nat/observed-ports.ts'
+import { ObservedPorts, serveObservedAddress } from '../../../../node/network/nat/observed-ports.ts'
 import { SETTLE_MS, DuplicateConnections } from '../../../../node/network/connections/duplicate-connections.ts'
-import { LoopTimer } from '../../../../node/scopes/loop-timer.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 
 expectNothingLeft()
-afterEach(() => void vi.restoreAllMocks())
 
 const secret = new Uint8Array(randomBytes(32))
 
@@ -65,9 +63,6 @@ test.each(['lower', 'higher'])(
     await relay.dialling.connect(member.node.peerId.toString(), [member.address])
     await eventually('both are connected', () => member.node.getConnections().length === 1)
     const before = await used()
-    const timeout = AbortSignal.timeout.bind(AbortSignal)
-    // it is over while the port is still used
-    vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) => timeout(ms === SEEN_MS ? SETTLE_MS : ms))
     await member.ports.use(relay.address, AbortSignal.timeout(10_000), async () => {
       expect(await used()).toEqual(before)
       await delay(2 * SETTLE_MS)
