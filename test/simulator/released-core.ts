@@ -24,6 +24,19 @@ export function describeReleasedCore(seeds: readonly number[]): void {
       expect(runPlan(plan, { older: { core, profile } }).breaches).toEqual([])
     })
   })
+
+  test.each(seeds)('seed %i breaks no law among 20 roots, of which the newer ones skip probes', (seed) => {
+    const plan = makePlan({
+      seed,
+      nodes: 20,
+      mode: 'safety',
+      electorate: 'quorum',
+      profile: 'lan',
+      mixed: true,
+      faults,
+    })
+    expect(runPlan(plan, { older: { core, profile: 'lan' } }).breaches).toEqual([])
+  })
 }
 
 async function loadReleasedCore(): Promise<CoreUnderTest> {
