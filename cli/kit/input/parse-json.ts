@@ -1,4 +1,5 @@
 import { visible } from '../output/text.ts'
+import { parseExactJson } from './parse-exact-json.ts'
 
 /** Characters that are shown on each side of a mistake. */
 const EXCERPT = 30
@@ -10,19 +11,11 @@ const EXCERPT = 30
  */
 export function parseJson(text: string): unknown {
   try {
-    // A reviver is slow, and integers of up to 15 digits are always exact.
-    return JSON.parse(text, /\d{16}/.test(text) ? keepInteger : undefined) as unknown
+    return parseExactJson(text)
   } catch (cause) {
     if (!(cause instanceof SyntaxError)) throw cause
     throw new SyntaxError(describeMistake(text), { cause })
   }
-}
-
-function keepInteger(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
-  if (typeof value !== 'number' || Number.isSafeInteger(value)) return value
-  const digits = /^(-?\d+)(?:\.0+)?$/.exec(context?.source ?? '')?.[1]
-  if (digits === undefined) return value
-  return String(value) === digits && BigInt(value) === BigInt(digits) ? value : BigInt(digits)
 }
 
 function describeMistake(text: string): string {
