@@ -74,6 +74,7 @@ export class StoreHealth {
       ...(Object.fromEntries(watched) as ListingStore),
       id: store.id,
       location: store.location,
+      hasSingleWriter: store.hasSingleWriter,
       supportsNot: store.supportsNot,
       [Symbol.asyncDispose]: async () => await store[Symbol.asyncDispose](),
     }

@@ -22,6 +22,11 @@ export interface Store extends AsyncDisposable {
    */
   commit(writes: readonly StoreWrite[]): Promise<string[]>
   /**
+   * Optional. True if commits wait for each other, as in SQLite. A replica then gathers all waiting calls into one commit.
+   * Default: false, so a busy replica runs two smaller commits at a time.
+   */
+  readonly hasSingleWriter?: boolean | undefined
+  /**
    * Optional. Returns a stamp that differs from the previous one if any handle has written or deleted a row since then.
    * It may also change for other reasons. A replica with watches asks each second, and polls no rows while the stamp
    * stays the same.

@@ -165,9 +165,10 @@ export class Commits {
     await this.#idle.until(() => this.#lanes === 0)
   }
 
-  /** Whether another request should begin. A second is worth its cost only for several keys. */
+  /** Whether another request should begin. A second is worth its cost only for several keys, and if the store runs both at once. */
   #needsLane(): boolean {
-    return this.#lanes === 0 || (this.#lanes === 1 && this.#dirty.size >= SECOND_LANE_KEYS)
+    if (this.#lanes === 0) return true
+    return this.#lanes === 1 && this.#dirty.size >= SECOND_LANE_KEYS && this.#store.hasSingleWriter !== true
   }
 
   async #run(): Promise<void> {

@@ -20,6 +20,7 @@ export async function openSqlite(file: string, create: boolean = true): Promise<
     [SCHEMA]: schemaIn(thread, location),
     load: (wanted) => thread.run('load', wanted),
     commit: (writes) => thread.run('commit', writes),
+    hasSingleWriter: true,
     changeStamp: () => thread.run('changeStamp'),
     due: (kinds, until, after) => thread.run('due', kinds, until, after),
     failing: (kinds) => thread.run('failing', kinds),
