@@ -124,3 +124,9 @@ test.each([
 ])('%s is refused', (_title, hex) => {
   expect(() => decode(Buffer.from(hex.replaceAll(' ', ''), 'hex'))).toThrow(ProtocolError)
 })
+
+test('short texts are read exactly at every offset of a long message', () => {
+  const letter = (): string => String.fromCharCode(random.int(random.chance(0.98) ? 128 : 3_000))
+  const texts = list(20_000, () => list(random.int(random.chance(0.95) ? 15 : 100), letter).join(''))
+  expect(decode(encode(texts))).toEqual(texts)
+})
