@@ -3,7 +3,7 @@ import { release } from '../../node/network/libp2p-internals/fast-path/release.t
 import type { HeapMeter } from './heap-budget.ts'
 import { transferable } from './transferable.ts'
 import { ValueReader } from './value-reader.ts'
-import { ValueWriter } from './value-writer.ts'
+import { Encoded, ValueWriter } from './value-writer.ts'
 
 /** By default, a larger message takes the writer's buffer with it, which bounds the memory kept between messages. */
 export const MAX_SHARED_BYTES = 128 * 1024
@@ -28,6 +28,37 @@ export function encodeInPlace(value: unknown, sharedBytes: number = MAX_SHARED_B
   const bytes = writer.write(value)
   if (bytes.byteLength <= sharedBytes) idleWriter = writer
   return bytes
+}
+
+/**
+ * Does the work of `transferable()` and {@link encode} in one pass, with the same bytes. Returns undefined if the value
+ * needs those two: if it is no tree, cannot be sent, or holds an error.
+ */
+export function encodeIfTree(value: object): EncodedTree | undefined {
+  const writer = idleWriter ?? new ValueWriter()
+  idleWriter = undefined
+  const bytes = writer.writeIfTree(value)
+  if (bytes !== undefined) return new EncodedTree(value, bytes, writer)
+  if (writer.size <= MAX_SHARED_BYTES) idleWriter = writer
+  return undefined
+}
+
+/** A tree and its encoding. It keeps its writer, so other values can be encoded until it is sent. */
+export class EncodedTree extends Encoded {
+  readonly tree: object
+  readonly #writer: ValueWriter
+
+  constructor(tree: object, bytes: Uint8Array, writer: ValueWriter) {
+    super(bytes)
+    this.tree = tree
+    this.#writer = writer
+  }
+
+  /** Lets the next encoding overwrite a result of up to `sharedBytes`, as after {@link encodeInPlace}. */
+  returnWriter(sharedBytes: number): this {
+    if (this.bytes.byteLength <= sharedBytes) idleWriter = this.#writer
+    return this
+  }
 }
 
 /** Frees an encoding that is no longer needed, if it is large enough to have a buffer of its own. */

@@ -5,8 +5,12 @@ import { isPlainText, toGraph, TYPED_ARRAYS, ValueGraph } from './encode-graph.t
 import { encodeErrorValue } from './error-codec.ts'
 import { ErrorValue } from './error-value.ts'
 import { ARRAY_BUFFER, bigintToBytes, DATA_VIEW, EXTENSION, FIRST_RECORD, INVALID_DATE } from './msgpack.ts'
+import type { KeySet, TreeSink } from './record-walks.ts'
+import { walkTree } from './transferable.ts'
 import {
+  MAX_HEAD_BYTES,
   roomForText,
+  SHORT_TEXT,
   SHORT_TEXT_BYTES,
   writeArrayHead,
   writeMapHead,
@@ -27,6 +31,8 @@ const MAX_COMPARISONS = 64
 /** Sizes of the two hash tables. Each is a power of two. */
 const BUCKETS = 4_096
 const RECENT_SLOTS = 32
+/** Bytes written before a value has passed its check. It may yet become a graph, which has each repeated text only once. */
+const MAX_UNCHECKED_BYTES = 64 * 1024 * 1024
 
 /** A value that is already encoded. Writers copy its bytes. */
 export class Encoded {
@@ -38,7 +44,7 @@ export class Encoded {
 }
 
 /** Writes trees in msgpackr's format, in which an object is a *record*: the id of its key set, then its values. */
-export class ValueWriter {
+export class ValueWriter implements TreeSink {
   #bytes = Buffer.allocUnsafeSlow(FIRST_BYTES)
   #capacity = FIRST_BYTES
   #end = 0
@@ -50,6 +56,67 @@ export class ValueWriter {
     this.#value(value)
     this.#keySets.clear()
     return this.#bytes.subarray(0, this.#end)
+  }
+
+  /** Like {@link write}, but checks the value meanwhile. Returns undefined if it needs `transferable()`. */
+  writeIfTree(value: object): Buffer | undefined {
+    this.#end = 0
+    const isTree = walkTree(value, this)
+    this.#keySets.clear()
+    return isTree ? this.#bytes.subarray(0, this.#end) : undefined
+  }
+
+  /** The bytes of the last value, even if it was not finished. */
+  get size(): number {
+    return this.#end
+  }
+
+  /** Writes short ASCII texts, numbers and booleans itself, because further calls would cost as much as that work. */
+  leaf(value: unknown): boolean {
+    this.#reserve(SHORT_TEXT_BYTES)
+    const bytes = this.#bytes
+    const at = this.#end
+    if (typeof value === 'string' && value.length < SHORT_TEXT) {
+      const { length } = value
+      let bits = 0
+      for (let i = 0; i < length; i++) {
+        const code = value.charCodeAt(i)
+        bytes[at + 1 + i] = code
+        bits |= code
+      }
+      bytes[at] = 0xa0 | length
+      if (bits < 0x80) this.#end = at + 1 + length
+      else this.#text(value)
+    } else if (typeof value === 'string') this.#otherText(value)
+    else if (typeof value === 'number') this.#end = writeNumber(bytes, at, value)
+    else if (typeof value === 'boolean') bytes[this.#end++] = value ? 0xc3 : 0xc2
+    else this.#value(value)
+    return this.#end <= MAX_UNCHECKED_BYTES
+  }
+
+  beginArray(length: number): void {
+    this.#reserve(MAX_HEAD_BYTES)
+    this.#end = writeArrayHead(this.#bytes, this.#end, length)
+  }
+
+  beginRecord(object: object): KeySet {
+    const keys = Object.keys(object)
+    this.#reserve(MAX_HEAD_BYTES)
+    const id = this.#keySets.intern(keys)
+    if (id < 0) this.#defineKeySet(~id, keys)
+    else this.#keySetId(id)
+    return this.#keySets.get(id < 0 ? ~id : id)
+  }
+
+  beginMap(size: number): void {
+    this.#reserve(MAX_HEAD_BYTES)
+    this.#end = writeMapHead(this.#bytes, this.#end, size)
+  }
+
+  beginSet(size: number): void {
+    this.#reserve(MAX_HEAD_BYTES)
+    this.#tag(EXTENSION.set)
+    this.beginArray(size)
   }
 
   #value(value: unknown): void {
@@ -106,10 +173,7 @@ export class ValueWriter {
   }
 
   #record(object: object): void {
-    const keys = Object.keys(object)
-    const id = this.#keySets.intern(keys)
-    if (id < 0) this.#defineKeySet(~id, keys)
-    else this.#keySetId(id)
+    const { keys } = this.beginRecord(object)
     const record = object as Record<string, unknown>
     let i = 0
     // V8 reads the key of a `for in` by its position, without a look-up, unless the object is a dictionary.
@@ -237,7 +301,7 @@ const VIEW_TYPES: ReadonlyMap<unknown, number> = new Map(TYPED_ARRAYS.map(({ nam
  * is empty.
  */
 class KeySets {
-  #sets: { readonly keys: readonly string[]; readonly bucket: number; readonly next: number }[] = []
+  #sets: (KeySet & { readonly bucket: number; readonly next: number })[] = []
   readonly #buckets = new Uint16Array(BUCKETS)
   /** Guesses by a cheaper hash, which spare most searches. They may be stale. */
   readonly #recent = new Uint16Array(RECENT_SLOTS)
@@ -259,9 +323,13 @@ class KeySets {
       entry = set.next
     }
     if (sets.length === RECORD_IDS) this.clear()
-    entry = this.#sets.push({ keys, bucket, next: this.#buckets[bucket]! })
+    entry = this.#sets.push({ keys, uses: 0, walk: undefined, bucket, next: this.#buckets[bucket]! })
     this.#buckets[bucket] = entry
     return ~(entry - 1)
+  }
+
+  get(id: number): KeySet {
+    return this.#sets[id]!
   }
 
   clear(): void {

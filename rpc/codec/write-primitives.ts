@@ -4,7 +4,7 @@ import { FIRST_RECORD } from './msgpack.ts'
 /** Bytes of the longest number or header. */
 export const MAX_HEAD_BYTES = 9
 /** Below this length, a loop copies a string faster than a native call. */
-const SHORT_TEXT = 32
+export const SHORT_TEXT = 32
 
 export function writeNumber(bytes: Buffer, at: number, value: number): number {
   if (value >>> 0 === value && !Object.is(value, -0)) {
