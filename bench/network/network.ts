@@ -2,10 +2,14 @@
 import { prepareChildEntry } from '../../nursery/process/child-entry.ts'
 import { installTools } from '../../test/support/installed.ts'
 import type { Reading } from '../driver.ts'
+import { startJsonEcho } from '../floors/json-echo.ts'
 import type { Options } from '../options.ts'
+import type { Echoer } from '../subject.ts'
+import { answer } from '../timing/instruments.ts'
 import { type Column, RIVALS, type Work } from './plan.ts'
 import { head, type NetworkRow, printed, rowOf } from './table.ts'
 import { TwoHosts, whyNoTwoHosts } from './two-hosts.ts'
+import { echoTexts } from './workloads.ts'
 
 const PACKAGES = ['@grpc/grpc-js@1.14.7', 'protomux-rpc@1.10.0', '@hyperswarm/secret-stream@6.9.2', 'zeromq@6.8.0']
 /** The warm-up turn of each workload, as a multiple of a counted turn. */
@@ -13,6 +17,7 @@ const WARM_UP: Readonly<Record<Work, number>> = {
   calls: 2,
   call: 0.5,
   records: 1.5,
+  texts: 3,
   stream: 0.5,
   value: 0,
   beside: 0,
@@ -71,14 +76,25 @@ async function takeTurns(
   windowMs: number,
 ): Promise<Map<Column, Reading[]>> {
   const readings = new Map<Column, Reading[]>(columns.map((column) => [column, []]))
+  await using stack = new AsyncDisposableStack()
+  const fork = work === 'texts' ? stack.adopt(startJsonEcho(), async (echoer) => await echoer.close()) : undefined
   // A percentile needs one long round rather than several short ones.
   const last = work === 'beside' ? 1 : rounds
   for (let round = WARM_UP[work] === 0 ? 1 : 0; round <= last; round++) {
     for (const turn of columns.keys()) {
       const column = columns[(round + turn) % columns.length]!
       const reading = await hosts.measure(column, work, round === 0 ? WARM_UP[work] * windowMs : windowMs)
-      if (round > 0) readings.get(column)!.push(reading)
+      const ratio = fork && { overFork: reading['cpu']! / (await cpuForTexts(fork, windowMs)) }
+      if (round > 0) readings.get(column)!.push({ ...reading, ...ratio })
     }
   }
   return readings
+}
+
+/** Microseconds that this process and its fork spend on one echo. */
+async function cpuForTexts(fork: Echoer, windowMs: number): Promise<number> {
+  const cpu = async (): Promise<number> => (await fork.ask('cpu')) + (await answer('cpu'))
+  const before = await cpu()
+  const { done } = await echoTexts(fork, windowMs)
+  return ((await cpu()) - before) / done
 }

@@ -15,13 +15,13 @@ export function systemOf(column: Column): System {
   return column === 'child' || column === 'root' ? 'greenroom' : column
 }
 
-export type Work = 'call' | 'calls' | 'records' | 'stream' | 'value' | 'beside' | 'pool'
+export type Work = 'call' | 'calls' | 'records' | 'texts' | 'stream' | 'value' | 'beside' | 'pool'
 
 export interface NetworkRowPlan {
   readonly name: string
   readonly unit: string
   readonly work: Work
-  readonly metric: 'rate' | 'cpu' | 'memory' | 'p99'
+  readonly metric: 'rate' | 'cpu' | 'overFork' | 'memory' | 'p99'
   /** Bounds of the child's figure. */
   readonly atLeast?: number
   readonly atMost?: number
@@ -44,6 +44,8 @@ const ROWS: readonly NetworkRowPlan[] = [
   { name: 'small calls, 1 in flight', unit: 'calls/s', work: 'call', metric: 'rate' },
   { name: '1,000 records, 8 in flight', unit: 'calls/s', work: 'records', metric: 'rate' },
   { name: '  CPU', unit: 'µs/call', work: 'records', metric: 'cpu' },
+  { name: '1,500 texts, 1 in flight', unit: 'calls/s', work: 'texts', metric: 'rate' },
+  { name: '  CPU', unit: 'µs/call', work: 'texts', metric: 'cpu' },
   { name: 'stream of 64 KiB pieces', unit: 'MB/s', work: 'stream', metric: 'rate', atLeast: BULK_TARGET },
   { name: '  CPU', unit: 'µs/MB', work: 'stream', metric: 'cpu' },
   { name: '  peak memory', unit: 'MB', work: 'stream', metric: 'memory' },
@@ -51,8 +53,11 @@ const ROWS: readonly NetworkRowPlan[] = [
   { name: '  peak memory', unit: 'MB', work: 'value', metric: 'memory' },
 ]
 
+/** Only for a link without delay, because a process that sleeps between calls needs more CPU time for each. */
+const OVER_FORK: NetworkRowPlan = { name: '  CPU over fork', unit: 'times', work: 'texts', metric: 'overFork', atMost: 1.8 }
+
 export const LINKS: readonly LinkPlan[] = [
-  ...[0, 2, 40].map((ms) => ({ id: `network-${ms}`, title: `${ms} ms round trip`, roundTripMs: ms, rows: ROWS })),
+  ...[0, 2, 40].map((ms) => ({ id: `network-${ms}`, title: `${ms} ms round trip`, roundTripMs: ms, rows: ms === 0 ? [...ROWS, OVER_FORK] : ROWS })),
   {
     id: 'network-limited',
     title: '40 ms, 100 Mbit/s',

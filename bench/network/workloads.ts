@@ -2,6 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { ARGUMENT, PIECE_BYTES, type Subject } from '../subject.ts'
 import { ratePerSecond } from '../timing/load.ts'
 import { percentile } from '../timing/statistics.ts'
+import { VALUES } from '../values.ts'
 import type { Work } from './plan.ts'
 
 export type Client = Pick<Subject, 'echo' | 'pull'> & { readonly pool?: (windowMs: number) => Promise<Outcome> }
@@ -27,6 +28,7 @@ const RECORDS = Array.from({ length: 1_000 }, (_, id) => ({
   paid: id % 3 === 0,
   tags: ['web', `region-${id % 7}`],
 }))
+const TEXTS = VALUES.texts()
 
 /** What every server answers: that many bytes for a number, and otherwise the value itself. */
 export function reply(value: unknown): unknown {
@@ -41,6 +43,8 @@ export async function perform(client: Client, work: Work, windowMs: number, roun
       return await ratePerSecond(64, windowMs / 2, () => client.echo(ARGUMENT))
     case 'records':
       return await ratePerSecond(8, windowMs / 2, () => client.echo(RECORDS))
+    case 'texts':
+      return await echoTexts(client, windowMs)
     case 'stream':
       return await streamDuring(client, roundTripMs, async () => await delay(windowMs))
     case 'pool':
@@ -62,6 +66,10 @@ export async function perform(client: Client, work: Work, windowMs: number, roun
       return { ...outcome, p99: percentile(await Promise.all(calls), 99) }
     }
   }
+}
+
+export async function echoTexts(client: Pick<Client, 'echo'>, windowMs: number): Promise<Outcome> {
+  return await ratePerSecond(1, windowMs / 2, () => client.echo(TEXTS))
 }
 
 /** Times a running stream from the start of `body` to the first piece after its end. */
