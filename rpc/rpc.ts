@@ -15,6 +15,7 @@ import type { Lanes } from './caller/lanes.ts'
 import { TreeAuth, type StackPolicy } from './wire/tree-auth.ts'
 import { Violations } from './wire/violations.ts'
 import { Portal } from './caller/portal.ts'
+import { pingBehindData } from '../node/network/libp2p-internals/connection-fields.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from './wire/protocol.ts'
 import {
   type ActiveCalls,
@@ -123,7 +124,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
   const stats = options.stats ?? new Stats()
   const violations = new Violations((...args) => network.drop(...args), stats)
   const isAlive = (peer: string): boolean => network.liveness.isAlive(peer)
-  const owners = new WireOwners(violations, stats, isAlive)
+  const owners = new WireOwners(violations, stats, isAlive, pingBehindData)
   network.onFlood((peer) => violations.flood(peer))
   let findBelow: (peerId: string) => Target | undefined = () => undefined
   const relays = new BroadcastRelay({

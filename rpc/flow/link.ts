@@ -1,4 +1,5 @@
 import { PIECE_BYTES } from '../wire/protocol.ts'
+import { LaneWindow } from './lane-window.ts'
 import { LinkEstimate } from './link-estimate.ts'
 import type { WindowBudget } from './window-budget.ts'
 
@@ -43,6 +44,8 @@ export class FlowLink {
   readonly budget: WindowBudget
   /** Whether the connection is a unix socket. Loopback TCP may be one end of a tunnel. */
   readonly isLocal: boolean
+  /** Admits large values to the lanes of a connection between hosts. */
+  readonly laneWindow: LaneWindow | undefined
   /** Whether the peer knows PINGs and growing windows. Until it says so, the link limits nothing. */
   negotiated = false
   readonly #estimate: LinkEstimate
@@ -60,10 +63,24 @@ export class FlowLink {
   #restarting = false
   #serving = false
 
-  constructor(budget: WindowBudget, isLocal = false) {
+  /** @param ping for the {@link LaneWindow} */
+  constructor(budget: WindowBudget, isLocal = false, ping?: () => Promise<void>) {
     this.#estimate = new LinkEstimate(isLocal)
     this.budget = budget
     this.isLocal = isLocal
+    this.laneWindow = isLocal || ping === undefined ? undefined : new LaneWindow(this, ping)
+  }
+
+  get roundTripMs(): number {
+    return this.#estimate.roundTripMs
+  }
+
+  get bytesSent(): number {
+    return this.#sent
+  }
+
+  get isFull(): boolean {
+    return this.#waiting.size > 0
   }
 
   /** The round trip that the peer aims at under load, or 0 if it is unknown. */

@@ -16,6 +16,7 @@ import {
   HELLO,
   ITEM,
   ITEMS,
+  MAX_LANE_BYTES,
   PART_DATA,
   PART_RESULT,
   parseStreamFrame,
@@ -168,6 +169,13 @@ export class Channel implements CountedStream {
   /** Like {@link send} for the output of `encodeItem`. */
   sendEncoded(body: Uint8Array): Promise<void> | undefined {
     return this.#sender.sendEncoded(body)
+  }
+
+  /** Like {@link sendEncoded} for a call's arguments or outcome. It measures whether the next may stay on the lane. */
+  async sendValue(body: Uint8Array): Promise<void> {
+    const stopTiming = body.byteLength <= MAX_LANE_BYTES ? this.#link?.laneWindow?.startTiming() : undefined
+    await this.sendEncoded(body)
+    void stopTiming?.(this.#frames.written())
   }
 
   /**

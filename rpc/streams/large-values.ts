@@ -78,7 +78,7 @@ export function sendLargeArguments(
     scope.onCancel(() => channel!.close())
     channel.hello(call.id, PART_ARGUMENTS)
     try {
-      await channel.sendEncoded(body)
+      await channel.sendValue(body)
       channel.end()
     } catch {
       // `onClose` has reported it.
@@ -140,7 +140,7 @@ export async function offerLargeOutcome(
   if (!isEarly) announce()
   const channel = await arrival()
   try {
-    await scope.run(async () => await channel.sendEncoded(body))
+    await scope.run(async () => await channel.sendValue(body))
     channel.end()
   } catch (error) {
     channel.abort(error as Error)

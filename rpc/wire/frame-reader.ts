@@ -48,6 +48,11 @@ export class FrameReader {
     return this.#chunkBytes > 0 || this.#filling !== undefined ? this.#whole + 1 : 0
   }
 
+  /** The size of the partly received frame, if its header has arrived and it is no raw-bytes frame. Otherwise 0. */
+  get awaitedBytes(): number {
+    return this.#needed - HEADER_BYTES
+  }
+
   /** Stops delivering frames and drops buffered bytes. */
   stop(): void {
     this.#stopped = true

@@ -50,8 +50,9 @@ export const PART_FIRST_ARGUMENT = 16
 /** A value above the first size is sent in pieces of the second size. @limit Internal, with PIECE_BYTES */
 export const MAX_PIECE_BYTES = 128 * 1024
 export const PIECE_BYTES = 64 * 1024
-/** The largest call or reply that is sent in one piece within a machine. @limit Internal */
-export const MAX_LOCAL_LANE_BYTES = 512 * 1024
+/** The largest call or reply that is sent in one piece, if the link is fast enough. @limit Internal */
+// Just under a frame, so that a buffer of 1 MiB is known to need a stream before it is encoded.
+export const MAX_LANE_BYTES = 1023 * 1024
 /** One encoded argument list, result or item. Stream larger data. @limit Values */
 export const MAX_VALUE_BYTES = 64 * 1024 * 1024
 

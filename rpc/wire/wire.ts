@@ -29,6 +29,8 @@ export interface Wire {
   send(bytes: Uint8Array): boolean
   /** Like `send` for several buffers, none of which is kept. Returns `undefined` if that is not possible now. */
   readonly sendParts?: (parts: readonly Uint8Array[], bytes: number) => boolean | undefined
+  /** Resolves when the connection has taken all that was sent, or the wire has closed. */
+  readonly written?: () => Promise<void>
   /** Returning `false` allows the buffer to be freed. */
   onData: ((bytes: Uint8Array) => unknown) | undefined
   onDrain: (() => void) | undefined
@@ -66,6 +68,7 @@ export function libp2pWire(stream: Stream, owner: WireOwner = {}): Wire {
   const { stats, traffic, isPeerAlive } = owner
   let closed = false
   const ended = Promise.withResolvers<void>()
+  let written: Promise<void> | undefined
   const wire: Wire = {
     ended: ended.promise,
     send: (bytes) => {
@@ -80,6 +83,13 @@ export function libp2pWire(stream: Stream, owner: WireOwner = {}): Wire {
       if (stats !== undefined && sent !== undefined) stats.bytesSent += bytes
       if (traffic !== undefined && sent !== undefined) traffic.bytesSent += bytes
       return sent
+    },
+    written: async () => {
+      if (closed || stream.writeBufferLength === 0) return
+      written ??= untilIdle(stream).finally(() => {
+        written = undefined
+      })
+      await written
     },
     onData: undefined,
     onDrain: undefined,
@@ -130,6 +140,15 @@ export function libp2pWire(stream: Stream, owner: WireOwner = {}): Wire {
   return wire
 }
 
+async function untilIdle(stream: Stream): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<unknown>()
+  stream.addEventListener('idle', resolve)
+  stream.addEventListener('close', resolve)
+  await promise
+  stream.removeEventListener('idle', resolve)
+  stream.removeEventListener('close', resolve)
+}
+
 /**
  * Creates a connected pair of in-process wires. Each delivery takes a microtask. As with a socket, it runs in the context
  * that has opened the wires, and not in the sender's. Their bytes are not counted.
@@ -169,11 +188,13 @@ export class WireOwners {
   readonly #violations: Violations
   readonly #stats: Stats
   readonly #isAlive: (peer: string) => boolean
+  readonly #ping: ((connection: Connection) => Promise<void>) | undefined
   readonly #traffic = new Map<string, PeerTraffic>()
   readonly #links = new WeakMap<Connection, FlowLink | undefined>()
   readonly #budget = new WindowBudget()
 
-  constructor(violations: Violations, stats: Stats, isAlive: (peer: string) => boolean = () => false) {
+  constructor(violations: Violations, stats: Stats, isAlive: (peer: string) => boolean = () => false, ping?: (connection: Connection) => Promise<void>) {
+    this.#ping = ping
     this.#isAlive = isAlive
     this.#violations = violations
     this.#stats = stats
@@ -199,7 +220,8 @@ export class WireOwners {
     if (!this.#links.has(connection)) {
       const address = String(connection.remoteAddr)
       const isInMemory = address.startsWith('/memory/') && !isRelayed(address)
-      this.#links.set(connection, isInMemory ? undefined : new FlowLink(this.#budget, isUnixSocket(address)))
+      const ping = this.#ping?.bind(undefined, connection)
+      this.#links.set(connection, isInMemory ? undefined : new FlowLink(this.#budget, isUnixSocket(address), ping))
     }
     return this.#links.get(connection)
   }

@@ -4,7 +4,7 @@ import { warnMissing } from './warn-missing.ts'
 
 /** Private fields of `libp2p`'s connection and of the `@libp2p/tcp` connection below it. */
 interface ConnectionFields {
-  readonly muxer?: { readonly ping?: () => Promise<unknown>; readonly getRTT?: () => number }
+  readonly muxer?: { readonly ping?: () => Promise<unknown>; readonly getRTT?: () => number; readonly activePing?: unknown }
   readonly maConn?: { readonly socket?: { readonly localAddress?: string; readonly raw?: Socket } }
 }
 
@@ -45,6 +45,12 @@ export async function ping(connection: Connection): Promise<void> {
   const { muxer } = connection as ConnectionFields
   if (typeof muxer?.ping !== 'function') warnMissing('muxer.ping', 'idle connections are not pinged')
   await muxer?.ping?.()
+}
+
+/** Resolves when the peer has received all that the multiplexer has sent so far. An earlier ping cannot show that. */
+export async function pingBehindData(connection: Connection): Promise<void> {
+  if ((connection as ConnectionFields).muxer?.activePing !== undefined) await ping(connection)
+  await ping(connection)
 }
 
 /** The milliseconds that the last yamux ping took; undefined before the first answer. */

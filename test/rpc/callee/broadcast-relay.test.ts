@@ -14,7 +14,7 @@ import { MAX_VALUE_DEPTH } from '../../../rpc/codec/transferable.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { ProtocolError } from '../../../node/errors/errors.ts'
 import type { ReadyRequest } from '../../../rpc/streams/large-values.ts'
-import { MAX_LOCAL_LANE_BYTES } from '../../../rpc/wire/protocol.ts'
+import { MAX_LANE_BYTES } from '../../../rpc/wire/protocol.ts'
 import { eventually } from '../../support/eventually.ts'
 import type { InProcessActor, InProcessMesh } from '../../support/mesh-in-process.ts'
 import { meshInProcess } from '../../support/mesh-in-process.ts'
@@ -55,7 +55,7 @@ describe('a relay', () => {
   })
 
   test('carries arguments and results that are larger than a frame', async () => {
-    const bytes = new Uint8Array(MAX_LOCAL_LANE_BYTES * 2).fill(7)
+    const bytes = new Uint8Array(MAX_LANE_BYTES * 2).fill(7)
     const outcomes = await relay(call('echo', { bytes }))
     expect(outcomes).toHaveLength(4)
     for (const outcome of outcomes) expect(outcome).toEqual({ status: 'fulfilled', value: { bytes } })

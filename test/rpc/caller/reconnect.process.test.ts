@@ -5,7 +5,7 @@ import { ActorDied, Cancelled } from '../../../node/errors/errors.ts'
 import { moveOnAfter } from '../../../node/scopes/timeouts.ts'
 import { MAX_CALLS_IN_FLIGHT } from '../../../rpc/caller/calls-in-flight.ts'
 import type { Portal } from '../../../rpc/caller/portal.ts'
-import { LANE_PROTOCOL, MAX_LOCAL_LANE_BYTES, STREAM_PROTOCOL } from '../../../rpc/wire/protocol.ts'
+import { LANE_PROTOCOL, MAX_LANE_BYTES, STREAM_PROTOCOL } from '../../../rpc/wire/protocol.ts'
 import { MAX_CALL_ATTEMPTS } from '../../../rpc/caller/retry.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -281,9 +281,9 @@ describe('the error of an undelivered call', () => {
     [
       'a large argument',
       false,
-      async (portal) => await portal.run(note, 3, 0, new Uint8Array(2 * MAX_LOCAL_LANE_BYTES)),
+      async (portal) => await portal.run(note, 3, 0, new Uint8Array(2 * MAX_LANE_BYTES)),
     ],
-    ['a large result', true, async (portal) => await portal.run(giveBytes, 2 * MAX_LOCAL_LANE_BYTES)],
+    ['a large result', true, async (portal) => await portal.run(giveBytes, 2 * MAX_LANE_BYTES)],
   ])(
     'a call that was sent, but whose stream for %s cannot be opened, has mayHaveRun %s',
     async (_part, mayHaveRun, call) => {

@@ -3,7 +3,7 @@ import { Packr } from 'msgpackr'
 import { expect, test } from 'vitest'
 import { copyValue, decode, encode, MAX_SHARED_BYTES } from '../../../rpc/codec/codec.ts'
 import { Encoded } from '../../../rpc/codec/value-writer.ts'
-import { MAX_LOCAL_LANE_BYTES, MAX_PIECE_BYTES } from '../../../rpc/wire/protocol.ts'
+import { MAX_LANE_BYTES, MAX_PIECE_BYTES } from '../../../rpc/wire/protocol.ts'
 import { meshInProcess } from '../../support/mesh-in-process.ts'
 import { randomSource } from '../fixtures/random.ts'
 import { echo, stage } from '../fixtures/stage.ts'
@@ -77,9 +77,9 @@ test('a call encodes a large value once, and carries every size around the limit
     await portal.run(echo, [error, new Uint8Array(size)])
     return reads
   }
-  for (const limit of [MAX_PIECE_BYTES, MAX_LOCAL_LANE_BYTES]) expect(await readsFor(2 * limit)).toBe(await readsFor(1))
+  for (const limit of [MAX_PIECE_BYTES, MAX_LANE_BYTES]) expect(await readsFor(2 * limit)).toBe(await readsFor(1))
   expect(MAX_SHARED_BYTES).toBe(MAX_PIECE_BYTES)
-  const texts = [MAX_PIECE_BYTES, MAX_LOCAL_LANE_BYTES].flatMap((limit) =>
+  const texts = [MAX_PIECE_BYTES, MAX_LANE_BYTES].flatMap((limit) =>
     list(12, (i) => String(i % 10).repeat(limit + 4 - 5 * i)),
   )
   const values = texts.flatMap((text) => [text, { text }])

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { STREAM_PROTOCOL } from '../../../rpc/wire/protocol.ts'
-import { MAX_LOCAL_LANE_BYTES, MAX_PIECE_BYTES, MAX_VALUE_BYTES } from '../../../rpc/wire/protocol.ts'
+import { MAX_LANE_BYTES, MAX_PIECE_BYTES, MAX_VALUE_BYTES } from '../../../rpc/wire/protocol.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import type { InProcessActor, InProcessMesh } from '../../support/mesh-in-process.ts'
@@ -40,7 +40,7 @@ describe.each([
   ['another actor', () => a.portalTo(b)],
   ['the actor itself', () => a.portalTo(a)],
 ])('values too large for the lane, with %s', (_, portal) => {
-  test.each([MAX_PIECE_BYTES - 64, MAX_PIECE_BYTES, MAX_LOCAL_LANE_BYTES, MIB, 5 * MIB])(
+  test.each([MAX_PIECE_BYTES - 64, MAX_PIECE_BYTES, MAX_LANE_BYTES, MIB, 5 * MIB])(
     'arguments and results of %i bytes arrive whole',
     async (size) => {
       const text = 'x'.repeat(size)
@@ -81,7 +81,7 @@ test('changing an argument after the call does not change what is sent', async (
 test('calls in a loop may reuse a buffer that is larger than a piece', async () => {
   const portal = a.portalTo(b)
   await portal.run(add, 1, 1)
-  const bytes = new Uint8Array(MAX_LOCAL_LANE_BYTES - 100)
+  const bytes = new Uint8Array(MAX_LANE_BYTES - 100)
   const calls = [1, 2, 3, 4, 5, 6].map((fill) => portal.run(echo<Uint8Array>, bytes.fill(fill)))
   const echoes = await within('the calls', Promise.all(calls))
   expect(echoes.map((echoed) => echoed.at(-1))).toEqual([1, 2, 3, 4, 5, 6])

@@ -1,0 +1,86 @@
+/**
+ * How long the large values on a connection's lanes may take to arrive, beyond one round trip. Calls and cancels wait
+ * behind them.
+ * @limit Internal
+ */
+export const LANE_DELAY_MS = 20
+/** The large values in flight on a connection's lanes. It bounds the wait if the link slows down. @limit Internal */
+export const MAX_LANE_WINDOW_BYTES = 2 * 1024 * 1024
+/** The age at which a measured rate no longer admits large values to a lane. @limit Internal */
+export const LANE_RATE_MS = 1_000
+
+/** The part of a link that its lanes depend on. */
+interface Streams {
+  /** Infinite until a stream has measured it. */
+  readonly roundTripMs: number
+  readonly bytesSent: number
+  /** Whether a stream waits for room. */
+  readonly isFull: boolean
+}
+
+/**
+ * Limits the bytes of large values that the lanes of one connection have in flight. Other large values take a stream.
+ *
+ * Each value is timed until the answer to a ping behind it, and the latest rate sets the window. The streams' own
+ * estimate does not serve here: it follows the highest rate, and falls slowly.
+ */
+export class LaneWindow {
+  readonly #streams: Streams
+  readonly #ping: () => Promise<void>
+  #bytes = 0
+  #inFlight = 0
+  #measuredAt = 0
+
+  /** @param ping resolves when the peer has received all that the connection has sent so far */
+  constructor(streams: Streams, ping: () => Promise<void>) {
+    this.#streams = streams
+    this.#ping = ping
+  }
+
+  get isEmpty(): boolean {
+    return this.#inFlight === 0
+  }
+
+  /** Bytes that a lane may send now. Lanes leave a full link to the streams, which would starve otherwise. */
+  room(): number {
+    if (this.#bytes === 0 || this.#streams.isFull) return 0
+    if (performance.now() - this.#measuredAt > LANE_RATE_MS) this.#bytes = 0
+    return this.#bytes - this.#inFlight
+  }
+
+  /** Counts and times a value on a lane. @param written resolves when the connection has taken its last byte */
+  async onLane(bytes: number, written: Promise<void>): Promise<void> {
+    this.#inFlight += bytes
+    const stopTiming = this.startTiming()
+    await stopTiming(written)
+    this.#inFlight -= bytes
+  }
+
+  /**
+   * Starts to time a value. Call the result once its last byte is queued. The values ahead of it on the lanes count
+   * too, and so does all that streams send meanwhile.
+   */
+  startTiming(): (written: Promise<void>) => Promise<void> {
+    const onLanes = this.#inFlight
+    const streamedBefore = this.#streams.bytesSent
+    const start = performance.now()
+    return async (written) => {
+      const bytes = onLanes + this.#streams.bytesSent - streamedBefore
+      try {
+        await written
+        await this.#ping()
+      } catch {
+        // The connection has closed, which its lanes report.
+        return
+      }
+      this.#resize(bytes, performance.now() - start)
+    }
+  }
+
+  #resize(bytes: number, ms: number): void {
+    const { roundTripMs } = this.#streams
+    if (!Number.isFinite(roundTripMs) || ms <= 0) return
+    this.#bytes = Math.min(MAX_LANE_WINDOW_BYTES, Math.floor((bytes / ms) * (roundTripMs + LANE_DELAY_MS)))
+    this.#measuredAt = performance.now()
+  }
+}
