@@ -18,6 +18,11 @@ const MIN_SLAB_BYTES = 4 * 1024
 const MAX_SLAB_BYTES = 64 * 1024
 /** Room after a large value, so that the fields that follow it do not move it again. */
 const SPARE_BYTES = 1024
+/** The largest slab that is kept for reuse. */
+const MAX_RECYCLED_BYTES = 2 * 1024 * 1024
+
+/** The slab of an earlier large batch, for the next one of any writer. */
+let recycled: Buffer | undefined
 
 /**
  * Writes length-prefixed frames into a slab that is sent without copying.
@@ -101,6 +106,12 @@ export class FrameWriter {
     return bytes
   }
 
+  /** Like {@link take}, after the bytes were sent and nothing has kept them. */
+  recycle(): void {
+    if (this.#slab.length > MAX_SLAB_BYTES && this.#slab.length <= MAX_RECYCLED_BYTES) recycled = this.#slab
+    this.take()
+  }
+
   clear(): void {
     this.#slab = Buffer.alloc(0)
     this.#start = 0
@@ -176,14 +187,21 @@ export class FrameWriter {
   #grow(bytes: number): void {
     const waiting = this.#end - this.#start
     const wanted = Math.max(MIN_SLAB_BYTES, Math.min(MAX_SLAB_BYTES, 8 * (waiting + bytes)))
-    // A slice of Node's buffer pool would keep the pool's whole 64 KiB alive for as long as the stream is idle.
-    const slab = Buffer.allocUnsafeSlow(Math.max(wanted, 2 * waiting + bytes + SPARE_BYTES))
+    const slab = newSlab(Math.max(wanted, 2 * waiting + bytes + SPARE_BYTES))
     slab.set(this.#slab.subarray(this.#start, this.#end))
     this.#frame -= this.#start
     this.#end = waiting
     this.#start = 0
     this.#slab = slab
   }
+}
+
+function newSlab(bytes: number): Buffer {
+  const slab = recycled
+  // A slice of Node's buffer pool would keep the pool's whole 64 KiB alive for as long as the stream is idle.
+  if (bytes <= MAX_SLAB_BYTES || slab === undefined || slab.length < bytes) return Buffer.allocUnsafeSlow(bytes)
+  recycled = undefined
+  return slab
 }
 
 function tooLarge(size: number, limit: number): LimitExceeded {

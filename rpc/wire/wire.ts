@@ -193,7 +193,12 @@ export class WireOwners {
   readonly #links = new WeakMap<Connection, FlowLink | undefined>()
   readonly #budget = new WindowBudget()
 
-  constructor(violations: Violations, stats: Stats, isAlive: (peer: string) => boolean = () => false, ping?: (connection: Connection) => Promise<void>) {
+  constructor(
+    violations: Violations,
+    stats: Stats,
+    isAlive: (peer: string) => boolean = () => false,
+    ping?: (connection: Connection) => Promise<void>,
+  ) {
     this.#ping = ping
     this.#isAlive = isAlive
     this.#violations = violations

@@ -4,7 +4,11 @@ import { warnMissing } from './warn-missing.ts'
 
 /** Private fields of `libp2p`'s connection and of the `@libp2p/tcp` connection below it. */
 interface ConnectionFields {
-  readonly muxer?: { readonly ping?: () => Promise<unknown>; readonly getRTT?: () => number; readonly activePing?: unknown }
+  readonly muxer?: {
+    readonly ping?: () => Promise<unknown>
+    readonly getRTT?: () => number
+    readonly activePing?: unknown
+  }
   readonly maConn?: { readonly socket?: { readonly localAddress?: string; readonly raw?: Socket } }
 }
 
