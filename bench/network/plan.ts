@@ -54,10 +54,21 @@ const ROWS: readonly NetworkRowPlan[] = [
 ]
 
 /** Only for a link without delay, because a process that sleeps between calls needs more CPU time for each. */
-const OVER_FORK: NetworkRowPlan = { name: '  CPU over fork', unit: 'times', work: 'texts', metric: 'overFork', atMost: 1.8 }
+const OVER_FORK: NetworkRowPlan = {
+  name: 'CPU for texts, over fork',
+  unit: 'times',
+  work: 'texts',
+  metric: 'overFork',
+  atMost: 1.8,
+}
 
 export const LINKS: readonly LinkPlan[] = [
-  ...[0, 2, 40].map((ms) => ({ id: `network-${ms}`, title: `${ms} ms round trip`, roundTripMs: ms, rows: ms === 0 ? [...ROWS, OVER_FORK] : ROWS })),
+  ...[0, 2, 40].map((ms) => ({
+    id: `network-${ms}`,
+    title: `${ms} ms round trip`,
+    roundTripMs: ms,
+    rows: ms === 0 ? [...ROWS, OVER_FORK] : ROWS,
+  })),
   {
     id: 'network-limited',
     title: '40 ms, 100 Mbit/s',

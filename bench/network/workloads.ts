@@ -69,7 +69,7 @@ export async function perform(client: Client, work: Work, windowMs: number, roun
 }
 
 export async function echoTexts(client: Pick<Client, 'echo'>, windowMs: number): Promise<Outcome> {
-  return await ratePerSecond(1, windowMs / 2, () => client.echo(TEXTS))
+  return await ratePerSecond(1, windowMs, () => client.echo(TEXTS))
 }
 
 /** Times a running stream from the start of `body` to the first piece after its end. */

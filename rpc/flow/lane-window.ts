@@ -4,6 +4,8 @@
  * @limit Internal
  */
 export const LANE_DELAY_MS = 20
+/** The delay above which the window shrinks. A shorter one may be the time that a busy peer takes. @limit Internal */
+const MAX_LANE_DELAY_MS = 60
 /** The large values in flight on a connection's lanes. It bounds the wait if the link slows down. @limit Internal */
 export const MAX_LANE_WINDOW_BYTES = 2 * 1024 * 1024
 /** The age at which a measured rate no longer admits large values to a lane. @limit Internal */
@@ -80,7 +82,10 @@ export class LaneWindow {
   #resize(bytes: number, ms: number): void {
     const { roundTripMs } = this.#streams
     if (!Number.isFinite(roundTripMs) || ms <= 0) return
-    this.#bytes = Math.min(MAX_LANE_WINDOW_BYTES, Math.floor((bytes / ms) * (roundTripMs + LANE_DELAY_MS)))
+    const bytesPerMs = bytes / ms
+    const least = bytesPerMs * (roundTripMs + LANE_DELAY_MS)
+    const most = Math.min(MAX_LANE_WINDOW_BYTES, bytesPerMs * (roundTripMs + MAX_LANE_DELAY_MS))
+    this.#bytes = Math.floor(Math.min(most, Math.max(least, this.#bytes)))
     this.#measuredAt = performance.now()
   }
 }

@@ -1,5 +1,6 @@
-// Streams between this build and the first release, over TCP, where this build offers growing windows.
+// Streams between this build and releases, over TCP, where this build offers growing windows.
 // Isolated: it loads a second copy of the library.
+import { globSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { expose } from '../../index.ts'
 import type { startNetwork } from '../../node/network/network.ts'
@@ -9,29 +10,35 @@ import type { Rpc, RpcOptions } from '../../rpc/rpc.ts'
 import { functions, TRANSFERS } from '../rpc/fixtures/transfers.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { meshInProcess, newTree } from '../support/mesh-in-process.ts'
-import { releasedBuild } from '../support/released.ts'
+import { ALL_RELEASES, oldestAndNewest, releasedBuild } from '../support/released.ts'
 
 interface Released {
   expose: typeof expose
-  startHost: typeof startNetwork
-  startRpc(options: Omit<RpcOptions, 'network'> & { host: RpcOptions['network'] }): Promise<Rpc>
+  /** Later named `startNetwork`. */
+  startHost?: typeof startNetwork
+  startNetwork: typeof startNetwork
+  startRpc(options: RpcOptions & { host: RpcOptions['network'] }): Promise<Rpc>
   CancelScope: typeof CancelScope
 }
 
-test('bulk data of every kind passes to and from the first release', { timeout: INSTALL_MS }, async () => {
-  const build = await releasedBuild()
+const transfers = expose(import.meta, functions, 'transfers')
+const FILES = ['rpc/**/{exposed,rpc}.ts', 'node/**/{host,network,cancel-scope}.ts']
+const RELEASES = oldestAndNewest(ALL_RELEASES)
+
+test.each(RELEASES)('bulk data of every kind passes to and from %s', { timeout: INSTALL_MS }, async (release) => {
+  const build = await releasedBuild(release)
   const released = {} as Released
-  for (const file of ['rpc/exposed', 'rpc/rpc', 'node/host', 'node/cancel-scope'])
-    Object.assign(released, await import(`${build}/${file}.ts`))
+  for (const file of globSync(FILES, { cwd: build })) Object.assign(released, await import(`${build}/${file}`))
   released.expose(import.meta, functions, 'transfers')
-  await using mesh = await meshInProcess([expose(import.meta, functions, 'transfers')], 1)
+  await using mesh = await meshInProcess([transfers], 1)
   const current = mesh.actors[0]!
   const identity = await openIdentity()
-  const host = await released.startHost({ identity, secret: mesh.secret })
+  const host = await (released.startHost ?? released.startNetwork)({ identity, secret: mesh.secret })
   const self = { name: 'released', id: identity.peerId, addresses: host.addresses() }
   const scope = new released.CancelScope()
   const rpc = await released.startRpc({
     host,
+    network: host,
     self,
     scope,
     namespaces: ['transfers'],
@@ -48,6 +55,11 @@ test('bulk data of every kind passes to and from the first release', { timeout: 
         [3_000, 10],
         [50, 60_000],
         [10, 300_000],
+        // These fit a lane, once the first has measured the link.
+        [1, 200_000],
+        [1, 200_000],
+        [1, 1_000_000],
+        [1, 1_000_000],
       ] as const) {
         const expected = await functions.digest(functions.blocks(count, bytes))
         for (const [kind, transfer] of Object.entries(TRANSFERS))

@@ -40,6 +40,8 @@ export function newTree(stacks: StackPolicy = 'tree'): Tree {
 export interface InProcessMesh extends AsyncDisposable {
   readonly secret: Uint8Array
   readonly actors: readonly InProcessActor[]
+  /** Starts one more actor, in the first tree. */
+  add(name: string, options: Partial<NetworkOptions>): Promise<InProcessActor>
   /** Starts a host with the mesh secret but no RPC layer, to act as a misbehaving peer. */
   rawHost(): Promise<Network>
 }
@@ -83,6 +85,11 @@ export async function meshInProcess(
   return {
     secret,
     actors,
+    add: async (name, options) => {
+      const actor = await startActor(name, secret, modules, trees[0]!, options)
+      stops.push(async () => await stopActor(actor))
+      return actor
+    },
     rawHost: async () => {
       const network = await startNetwork({ identity: await openIdentity(), secret })
       stops.push(async () => await network.stop())

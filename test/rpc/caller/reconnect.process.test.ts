@@ -278,11 +278,7 @@ describe('the error of an undelivered call', () => {
 
   test.each<[string, boolean, (portal: Portal) => Promise<unknown>]>([
     ['an argument that streams', true, async (portal) => await portal.run(sum, endless())],
-    [
-      'a large argument',
-      false,
-      async (portal) => await portal.run(note, 3, 0, new Uint8Array(2 * MAX_LANE_BYTES)),
-    ],
+    ['a large argument', false, async (portal) => await portal.run(note, 3, 0, new Uint8Array(2 * MAX_LANE_BYTES))],
     ['a large result', true, async (portal) => await portal.run(giveBytes, 2 * MAX_LANE_BYTES)],
   ])(
     'a call that was sent, but whose stream for %s cannot be opened, has mayHaveRun %s',

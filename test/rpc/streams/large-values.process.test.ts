@@ -90,7 +90,7 @@ test('calls in a loop may reuse a buffer that is larger than a piece', async () 
 test.each([
   ['a unix socket', undefined, false],
   ['TCP', ['/ip4/127.0.0.1/tcp/0'], true],
-])('over %s, an echo of two pieces opens streams only if the peer may be far', async (_, listen, opensStreams) => {
+])('over %s, an echo of two pieces opens streams only if the link may be slow', async (_, listen, opensStreams) => {
   await using fresh = await meshInProcess([stage], 2, undefined, [{ listen }])
   const [first, second] = fresh.actors as [InProcessActor, InProcessActor]
   await first.portalTo(second).run(add, 1, 1)

@@ -1,0 +1,113 @@
+import { setImmediate as turn } from 'node:timers/promises'
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { relayAddress, relayedBy } from '../../../node/network/connections/multiaddrs.ts'
+import { LANE_DELAY_MS, LANE_RATE_MS, MAX_LANE_WINDOW_BYTES } from '../../../rpc/flow/lane-window.ts'
+import { eventually } from '../../support/eventually.ts'
+import { type InProcessActor, meshInProcess } from '../../support/mesh-in-process.ts'
+import { startLockstepLink } from '../fixtures/lockstep-link.ts'
+import { echo, events, giveBytes, hang, resetStage, stage } from '../fixtures/stage.ts'
+
+const ROUND_TRIP_MS = 1
+const BYTES = 300_000
+
+beforeEach(resetStage)
+
+async function connect(megabits: number, route = 'direct') {
+  const mesh = await meshInProcess([stage], 2, undefined, [{}, { relays: true }])
+  const [a, root] = mesh.actors as [InProcessActor, InProcessActor]
+  const b = route === 'direct' ? root : await mesh.add('child', { relay: relayAddress(root.target.addresses) })
+  const port = Number(/127\.0\.0\.1\/tcp\/(\d+)/.exec(root.target.addresses.join(' '))![1])
+  const link = await startLockstepLink(port, ROUND_TRIP_MS)
+  onTestFinished(async () => {
+    await using _ = mesh
+    using _link = link
+    await eventually('all streams are closed', () => [a, b].every(({ rpc }) => rpc.stats(true).streams.open === 0))
+  })
+  link.megabits = megabits
+  const address = `/ip4/127.0.0.1/tcp/${link.port}/p2p/${root.id}`
+  const portal = a.portalTo({ target: { ...b.target, addresses: [b === root ? address : relayedBy(address)] } })
+  await portal.ping()
+  const opened = vi.spyOn(await a.network.connect(b.id, []), 'newStream')
+  /** Returns how many streams these calls open. */
+  const streamsFor = async (...calls: Promise<unknown>[]): Promise<number> => {
+    await Promise.all(calls)
+    // The pings behind the values are answered by then.
+    await portal.ping()
+    await portal.ping()
+    return opened.mock.calls.splice(0).length
+  }
+  const echoBytes = async (bytes = BYTES): Promise<void> => {
+    const value = Buffer.alloc(bytes, 'greenroom')
+    expect(value.equals(await portal.run(echo<Buffer>, value))).toBe(true)
+  }
+  // The link is not measured yet, so the argument and the result each take a stream.
+  expect(await streamsFor(echoBytes())).toBe(2)
+  return { b, link, portal, streamsFor, echoBytes }
+}
+
+test('a fast link keeps values of under 1 MiB on the lane', async () => {
+  const { streamsFor, echoBytes } = await connect(10_000)
+  for (const bytes of [BYTES, 1_000_000, 1_040_000]) expect(await streamsFor(echoBytes(bytes))).toBe(0)
+  for (const bytes of [1024 * 1024, 10_000_000]) expect(await streamsFor(echoBytes(bytes))).toBe(2)
+})
+
+test('a slow link gives each large value a stream', async () => {
+  const { streamsFor, echoBytes } = await connect(50)
+  for (let i = 0; i < 3; i++) expect(await streamsFor(echoBytes())).toBe(2)
+})
+
+test.each(['direct', 'relayed'])('one value shows that a %s link has become slow, or fast again', async (route) => {
+  const { link, streamsFor, echoBytes } = await connect(10_000, route)
+  for (const [megabits, streams] of [
+    [20, 2],
+    [10_000, 0],
+  ] as const) {
+    link.megabits = megabits
+    await streamsFor(echoBytes())
+    expect(await streamsFor(echoBytes())).toBe(streams)
+  }
+})
+
+test('an old rate admits nothing', async () => {
+  const { link, streamsFor, echoBytes } = await connect(10_000)
+  link.skip(LANE_RATE_MS)
+  expect(await streamsFor(echoBytes())).toBe(2)
+})
+
+test.each([400, 100_000])('at %i Mbit/s, the lane takes only its window of many values', async (megabits) => {
+  const { portal, streamsFor, echoBytes } = await connect(megabits)
+  await streamsFor(echoBytes())
+  const window = Math.min(MAX_LANE_WINDOW_BYTES, megabits * 125 * (ROUND_TRIP_MS + LANE_DELAY_MS))
+  const onLane = 30 - (await streamsFor(...Array.from({ length: 30 }, () => portal.run(giveBytes, BYTES))))
+  expect(onLane).toBeGreaterThan(0)
+  expect(onLane * BYTES).toBeLessThanOrEqual(window)
+})
+
+test.each([false, true])('calls may reuse a buffer while large values fill the lane (turns: %s)', async (hasTurns) => {
+  const { portal } = await connect(10_000)
+  const bytes = new Uint8Array(700_000)
+  const fills = [1, 2, 3, 4, 5, 6]
+  const calls: Promise<Uint8Array>[] = []
+  for (const fill of fills) {
+    calls.push(portal.run(echo<Uint8Array>, bytes.fill(fill)))
+    if (hasTurns) await turn()
+  }
+  expect((await Promise.all(calls)).map((echoed) => echoed.at(-1))).toEqual(fills)
+})
+
+test('a cancel reaches a call right behind its large arguments', async () => {
+  const { portal, streamsFor } = await connect(10_000)
+  const controller = new AbortController()
+  const call = portal.with({ signal: controller.signal }).run(hang, 'h'.repeat(BYTES))
+  controller.abort()
+  await expect(call).rejects.toBe(controller.signal.reason)
+  expect(await streamsFor()).toBe(0)
+  expect(events).toHaveLength(2)
+})
+
+test('a call whose large arguments have left on the lane may have run when its actor dies', async () => {
+  const { b, portal } = await connect(10_000)
+  const failure = portal.run(hang, 'h'.repeat(BYTES)).catch((error: unknown) => error)
+  await b.die()
+  expect(await failure).toMatchObject({ code: 'ACTOR_DIED', mayHaveRun: true })
+})
