@@ -12,6 +12,8 @@ const FIRST_PROBE_MS = 1_000
 /** A PING follows each such part of the limit, but no fewer bytes than the minimum. */
 const PINGS_PER_LIMIT = 6
 const MIN_PING_BYTES = 32 * 1024
+/** 250 Mbit/s. On a slower link, larger writes save little CPU time, and their bursts widen the receiver's window. */
+const FAST_BYTES_PER_MS = 250 * 125
 
 /** A stream that sends on a link. */
 export interface LinkUser {
@@ -77,6 +79,10 @@ export class FlowLink {
 
   get bytesSent(): number {
     return this.#sent
+  }
+
+  get isFast(): boolean {
+    return this.#estimate.bytesPerMs >= FAST_BYTES_PER_MS
   }
 
   get isFull(): boolean {

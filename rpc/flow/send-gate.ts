@@ -57,6 +57,11 @@ export class SendGate implements LinkUser {
     if (!this.#frames.closed) this.#link?.sent(this, bytes)
   }
 
+  /** Whether the stream may gather several pieces for one write. */
+  mayGather(): boolean {
+    return this.#link?.isFast === true && !this.besideCalls()
+  }
+
   besideCalls(): boolean {
     const { calls } = this.#traffic
     if (calls !== this.#callsSeen) {
