@@ -57,9 +57,9 @@ export class SendGate implements LinkUser {
     if (!this.#frames.closed) this.#link?.sent(this, bytes)
   }
 
-  /** Whether the stream may gather several pieces for one write. */
+  /** Whether the stream may gather several pieces for one write. On a unix socket that is slower. */
   mayGather(): boolean {
-    return this.#link?.isFast === true && !this.besideCalls()
+    return this.#link?.isFast === true && !this.#link.isLocal && !this.besideCalls()
   }
 
   besideCalls(): boolean {
