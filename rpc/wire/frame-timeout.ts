@@ -2,8 +2,8 @@ import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 
 /**
- * The time for a peer to finish a partial frame or a half-closed stream, plus up to a fifth. It does not apply while
- * the peer is known to be alive.
+ * The time for a peer to finish a partial frame, 64 KiB of a larger one, or a half-closed stream, plus up to a fifth.
+ * It does not apply while the peer is known to be alive.
  * @limit Internal
  */
 export const FRAME_TIMEOUT_MS = 10_000

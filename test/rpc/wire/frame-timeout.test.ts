@@ -42,6 +42,16 @@ describe('a partial frame', () => {
     expect(wire.aborted?.message).toMatch(/did not complete a frame within 10000 ms/)
   })
 
+  test('of 1 MB has that time for each 64 KiB', () => {
+    const { wire, frames } = opened()
+    const large = framed([1, 'x'.repeat(1_000_000)])
+    for (let at = 0; at < large.length; at += 65_536) {
+      wire.onData!(large.subarray(at, at + 65_536))
+      vi.advanceTimersByTime(FRAME_TIMEOUT_MS - 1)
+    }
+    expect([frames.length, wire.aborted]).toEqual([1, undefined])
+  })
+
   test('of raw bytes has the same timeout', () => {
     const wire = new RecordingWire()
     const frames: number[] = []
