@@ -16,7 +16,7 @@ import { encodeValue } from './journal.ts'
 import { place, placementOf } from './queue/placement.ts'
 import { restartRun } from './restart.ts'
 import type { RunRow } from './run-row.ts'
-import { clearRun, isInUse, isOpen, isStarted, type Run, RUN_SCOPE } from './run.ts'
+import { clearRun, isInUse, isOpen, isStarted, RUN_SCOPE } from './run.ts'
 import { loadSuccessorArguments, storeSuccessor } from './successor.ts'
 
 /** A call's ticket that is further from the replica's time is from a wrong clock, and is ignored. */
@@ -152,18 +152,13 @@ function launch(row: RunRow, { args, origin, hasCaller, dueAt, hasDelay }: Start
     return fail(row, error)
   }
   if (dueAt === undefined || (dueAt <= now && hasDelay !== true)) row.wake()
-  if (storedTicket !== undefined) backdate(run, storedTicket)
+  // The time for which a stored start has waited for a replica counts, so that the queue's age shows an outage.
+  if (storedTicket !== undefined) run.ticket = Math.min(run.ticket, storedTicket)
 }
 
 function fail(row: RunRow, error: unknown): void {
   logForUsers(row.kind, row.self.key, error)
   row.end('failed', encodeValue({ error }, 'an error'))
-}
-
-/** Counts the time for which a stored start has waited for a replica, so that the queue's age shows an outage. */
-function backdate(run: Run, ticket: number): void {
-  run.ticket = Math.min(run.ticket, ticket)
-  if (run.status === 'queued') run.wokenAt = Math.floor(run.ticket / 1_000)
 }
 
 function open(row: RunRow, { user, trace, parent, order }: Origin): void {

@@ -5,7 +5,6 @@ import { jitter } from '../../../node/async/backoff.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { describeError } from '../../../node/errors/errors.ts'
 import { readEnvSwitch } from '../../../node/input/environment.ts'
-import { wallTime } from '../../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import type { Member } from '../../../patterns/service/member.ts'
 import { kinds } from '../../kind/kind.ts'
@@ -22,7 +21,7 @@ import { QueuePeers } from './queue-peers.ts'
 import { WINDOW_KEY } from './queue-row.ts'
 import type { QueueState } from './queue-state.ts'
 import type { SlotRequest } from './slot-request.ts'
-import { START_ORDER_MS, StartSorter } from './start-sorter.ts'
+import { StartSorter } from './start-sorter.ts'
 import { storedTenants } from './take-over.ts'
 import { Term } from './term.ts'
 import { Worker } from './worker.ts'
@@ -86,7 +85,7 @@ export class Queue {
       isActive: (path) => drivers.isActive(path),
       report: (report, mayWait) => this.report(report, mayWait),
     })
-    this.#sorter = new StartSorter(scope, (request) => this.#add(request))
+    this.#sorter = new StartSorter(this.#context, (request) => this.#add(request))
     this.#takeovers = storeTask(scope, 'taking over a queue', ENTITY_POLL_MS, () => this.#takeOverIfUsed())
     this.#lossReports = storeTask(scope, 'reporting lost hints', ENTITY_POLL_MS, async () => this.#reportLoss())
     runtime.atEnd(async () => await waitAtMost(LAST_UNFENCE_MS, this.#unfenceAtStop()))
@@ -255,10 +254,7 @@ export class Queue {
     return new Term(this.#context, {
       isPaused: (tenant) => this.pauses.has(tenant),
       roomOf: (worker) => this.#roomOf(worker),
-      postpones: (request, queuedAt) => {
-        const isRecent = Math.abs(wallTime() - queuedAt) < START_ORDER_MS
-        return this.#sorter.postpones([request.ticket, isRecent ? request.after : undefined], request)
-      },
+      postpones: (request, queuedAt) => this.#sorter.postponesRead(request, queuedAt),
       send: (worker, take) => (this.peers.isSelf(worker) ? this.#take(take) : this.peers.tell(worker, take)),
       onLost: () => {
         this.#endTerm()

@@ -48,7 +48,9 @@ export function isUncounted({ isCounted, lastStep, workflows, crashes, stops }: 
 }
 
 /** When a run was last queued. Release 0.5.0 does not store that, so this is then the latest time that is possible. */
-export function queuedAt({ ticket, wokenAt, isDispatched, begunAt, wait }: Run): number {
+export function queuedAt({ ticket, order, wokenAt, isDispatched, begunAt, wait }: Run): number {
+  // A stored start has its caller's ticket, and has waited since then.
+  if (begunAt === undefined && ticket === order?.[0]) return Math.floor(ticket / 1_000)
   if (isDispatched === true || begunAt === undefined) return Math.max(Math.floor(ticket / 1_000), wokenAt)
   return Math.max(wokenAt, wait?.until ?? Infinity)
 }

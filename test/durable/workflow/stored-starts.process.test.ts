@@ -4,6 +4,9 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, type TestContext, vi } from 'vitest'
 import { z } from 'zod'
 import { Replica } from '../../../durable/replica/replica.ts'
+import { Calls } from '../../../durable/transaction/calls.ts'
+import { Queue } from '../../../durable/workflow/queue/queue.ts'
+import { START_ORDER_MS, StartSorter } from '../../../durable/workflow/queue/start-sorter.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -159,6 +162,38 @@ test('a start without a worker or a shared store names the cure', async () => {
     code: 'NO_MEMBER',
     message: expect.stringContaining('GREENROOM_STORE'),
   })
+})
+
+test.each([
+  ['the dispatcher reads the next from the store', true],
+  ['it takes longer than a failed start is waited for', false],
+])('an old stored start is not overtaken if %s', async (_, losesHints) => {
+  const { job, begun, act, start } = await withoutWorker(`sqlite:${join(folder.path, 'jobs.db')}`)
+  const outlastWait = async () => {
+    const end = Date.now() + 1.25 * START_ORDER_MS
+    await eventually('the wait for a start is over', () => Date.now() > end)
+  }
+  await act(() => job.startMany(range(3).map((number) => [`${number}`, number])))
+  if (losesHints) await outlastWait()
+
+  onTestFinished(() => void vi.restoreAllMocks())
+  const held = gate()
+  // oxlint-disable-next-line typescript/unbound-method
+  const [runFunction, report] = [Calls.prototype.runFunction, Queue.prototype.report]
+  vi.spyOn(Calls.prototype, 'runFunction').mockImplementation(async function (this: Calls, activation, call, scope) {
+    if (call.key === '0') await held.pass()
+    return await runFunction.call(this, activation, call, scope)
+  })
+  vi.spyOn(Queue.prototype, 'report').mockImplementation(function (this: Queue, hint) {
+    report.call(this, losesHints && hint[0] === 'queued' ? ['missed'] : hint)
+  })
+  const sorted = vi.spyOn(StartSorter.prototype, 'postpones')
+  await start('a')
+  await eventually('the dispatcher has a later start', () => sorted.mock.calls.length > 0)
+  await outlastWait()
+  held.open()
+  await eventually('all have begun', () => begun.length === 3)
+  expect(begun).toEqual([0, 1, 2])
 })
 
 test('a stored start keeps its time, and waits for no duplicate before it', async () => {
