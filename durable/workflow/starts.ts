@@ -1,5 +1,7 @@
 // The messages that start a run: at once, after a delay, or in place of an earlier one.
+import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
+import { isClockFaked } from '../../node/scopes/clock.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import { ENTITY_CALL_MS } from '../kind/protocol.ts'
 import { checkRootKey, operationId } from '../kind/run-names.ts'
@@ -82,16 +84,23 @@ export function adopt(row: RunRow, parent: Parent): boolean {
 }
 
 function startForCaller(row: RunRow, args: readonly unknown[], mode: StartMode | undefined): boolean {
-  const { self, now } = row
+  const { self } = row
   checkRootKey(self.key)
   if (row.hasExpired) clearRun(row.self)
-  const sent = Transaction.startOrderOf(self)
-  const order = sent && Math.abs(sent[0] / 1_000 - now) <= MAX_TICKET_OFFSET_MS ? sent : undefined
+  const order = orderOfCall(row)
   const origin = { user: self.user, trace: currentTracing()?.trace, order }
   const isWanted = !isStarted(row.run) || mode?.replace === true
   if (isWanted) apply(row, { args, origin, hasCaller: true }, mode)
   passUnlessQueued(row, order)
   return isWanted
+}
+
+function orderOfCall({ self, kind, now }: RunRow): StartOrder | undefined {
+  const sent = Transaction.startOrderOf(self)
+  if (sent === undefined || Math.abs(sent[0] / 1_000 - now) <= MAX_TICKET_OFFSET_MS) return sent
+  const cause = "their caller's clock is over a minute from this replica's: synchronise the clocks"
+  if (!isClockFaked()) warnRarely(kind, 'store', `starts of '${kind.name}' may run out of order, because ${cause}`)
+  return undefined
 }
 
 /** A send names its previous start however old that is, and the dispatcher may have forgotten it. Only a late send can overtake an old one. */

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
+import { Starter } from '../../../durable/client/starter.ts'
 import { StartSorter } from '../../../durable/workflow/queue/start-sorter.ts'
 import { entity, type Self } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -56,4 +57,13 @@ test.each<[string, () => Promise<unknown>]>([
   const orders = sorted.mock.calls.map(([order]) => order)
   const tickets = new Set(orders.map(([ticket]) => ticket))
   expect(orders.filter(([, after]) => after !== undefined && !tickets.has(after))).toEqual([])
+})
+
+test("a replica warns once that a caller's wrong clock costs the order of its starts", async () => {
+  const ticket = 1_000 * (Date.now() - 120_000)
+  const late = vi.spyOn(Starter.prototype, 'inOrder').mockImplementation((call) => call([ticket]))
+  onTestFinished(() => late.mockRestore())
+  const { act, log } = await serve([turn])
+  expect(await act(() => turn.startMany(range(2).map((number) => [`${number}`, number])))).toEqual([true, true])
+  expect(log).toEqual([expect.stringContaining('synchronise the clocks')])
 })
