@@ -34,7 +34,7 @@ export class StartSender {
     await checkStarts(kind, list)
     for (const starts of list.batches()) {
       scope.throwIfCancelled()
-      const batch = new Batch(client, kind.name, mode)
+      const batch = new Batch(client, kind, mode)
       const settling = Promise.allSettled(starts.map((start) => batch.add(start)))
       await batch.send()
       for (const [at, outcome] of (await settling).entries()) {
@@ -51,6 +51,8 @@ export class StartSender {
 class Batch {
   readonly #client: EntityClient
   readonly #workflow: string
+  /** Whether the runs go one at a time. One replica then gets all starts, because a slow one's share would be overtaken. */
+  readonly #isSerial: boolean
   readonly #mode: StartMode | undefined
   readonly #name: string
   readonly #functionId: string
@@ -60,12 +62,14 @@ class Batch {
   /** The starts of a step or of an entity's function need ids, so that its next attempt gets the same results. */
   readonly #isNested = Turn.current() !== undefined
 
-  constructor(client: EntityClient, workflow: string, mode: StartMode | undefined) {
+  constructor(client: EntityClient, kind: Kind, mode: StartMode | undefined) {
+    const { limits } = kind.workflow!
     this.#client = client
-    this.#workflow = workflow
+    this.#workflow = kind.name
+    this.#isSerial = limits?.atOnce === 1 || limits?.total?.atOnce === 1
     this.#mode = mode
     this.#name = mode === undefined ? 'start' : 'startWith'
-    this.#functionId = `${workflow}#${this.#name}`
+    this.#functionId = `${kind.name}#${this.#name}`
   }
 
   /** Resolves when the start has its result, which needs {@link send}. */
@@ -77,6 +81,7 @@ class Batch {
 
   /** Never rejects. Each start gets its own error. */
   async send(): Promise<void> {
+    if (this.#isSerial && this.#pending.length > 0) return await this.#settle(this.#pending)
     const replicas = this.#client.directory.replicasOf(this.#workflow)
     const groups = Map.groupBy(this.#pending, ({ key }) => replicas.choose(key, this.#functionId))
     await Promise.all(groups.values().map((group) => this.#settle(group)))

@@ -282,7 +282,8 @@ export interface BulkStarts<Args extends unknown[] = any[]> {
    */
   startMany(starts: Iterable<readonly [key: string, ...args: Args]>): Promise<boolean[]>
   /**
-   * Returns a `startMany` whose starts have these options. `delayMs` counts from when each start is stored.
+   * Returns a `startMany` whose starts have these options. `delayMs` counts from when each start is stored, so delayed
+   * runs may be queued in another order than the list's.
    *
    * With `transaction`, all starts commit together. They do not look at the runs, so a key that was started before also gives
    * true. Once the first is written, a cancel waits for the rest.

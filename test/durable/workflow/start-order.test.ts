@@ -1,8 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { Starter } from '../../../durable/client/starter.ts'
-import { StartSorter } from '../../../durable/workflow/queue/start-sorter.ts'
-import { entity, type Self } from '../../../index.ts'
+import { Replica } from '../../../durable/replica/replica.ts'
+import { START_ORDER_MS, StartSorter } from '../../../durable/workflow/queue/start-sorter.ts'
+import { entity, type Self, sleep } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { declare, range, serve } from './support.ts'
 
@@ -57,6 +58,22 @@ test.each<[string, () => Promise<unknown>]>([
   const orders = sorted.mock.calls.map(([order]) => order)
   const tickets = new Set(orders.map(([ticket]) => ticket))
   expect(orders.filter(([, after]) => after !== undefined && !tickets.has(after))).toEqual([])
+})
+
+test('a list whose runs go one at a time keeps its order although a replica is slow', async () => {
+  const { act } = await serve([turn], { count: 3 })
+  // oxlint-disable-next-line typescript/unbound-method
+  const { call } = Replica.prototype
+  const calls = vi.spyOn(Replica.prototype, 'call')
+  onTestFinished(() => calls.mockRestore())
+  calls.mockImplementation(async function (this: Replica, ...args) {
+    if (this === calls.mock.contexts[0]) await sleep(1.5 * START_ORDER_MS)
+    return await call.apply(this, args)
+  })
+  begun.length = 0
+  await act(() => turn.startMany(NUMBERS.map((number) => [`${number}`, number])))
+  await eventually('all have begun', () => begun.length === NUMBERS.length)
+  expect(begun).toEqual(NUMBERS)
 })
 
 test("a replica warns once that a caller's wrong clock costs the order of its starts", async () => {
