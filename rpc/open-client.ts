@@ -40,6 +40,7 @@ export async function openClient(
       self,
       scope,
       serves,
+      isClient: true,
       namespaces: [],
       onCancelActor: () => {},
       // A random key, because a client belongs to no tree.

@@ -41,6 +41,8 @@ export interface RpcOptions {
   readonly stacks: StackPolicy
   /** Whether the actor accepts calls. Default: true. */
   readonly serves?: boolean
+  /** Whether the node has no record in the mesh, so that no peer knows it to be alive. Default: false. */
+  readonly isClient?: boolean
   /** Default: every peer is served. */
   readonly guard?: Guard | undefined
   /** Default: only `ping` is served. */
@@ -124,7 +126,9 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
   const stats = options.stats ?? new Stats()
   const violations = new Violations((...args) => network.drop(...args), stats)
   const isAlive = (peer: string): boolean => network.liveness.isAlive(peer)
-  const owners = new WireOwners(violations, stats, isAlive, pingBehindData)
+  // Peers time a client's frames out, so a large one would break its lane if the link slowed down.
+  const lanePing = options.isClient === true ? undefined : pingBehindData
+  const owners = new WireOwners(violations, stats, isAlive, lanePing)
   network.onFlood((peer) => violations.flood(peer))
   let findBelow: (peerId: string) => Target | undefined = () => undefined
   const relays = new BroadcastRelay({

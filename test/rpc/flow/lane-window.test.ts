@@ -1,11 +1,13 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { relayAddress, relayedBy } from '../../../node/network/connections/multiaddrs.ts'
+import { startCallingNetwork } from '../../../node/network/network.ts'
 import { LANE_DELAY_MS, LANE_RATE_MS, MAX_LANE_WINDOW_BYTES } from '../../../rpc/flow/lane-window.ts'
+import { openClient } from '../../../rpc/open-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type InProcessActor, meshInProcess } from '../../support/mesh-in-process.ts'
 import { startLockstepLink } from '../fixtures/lockstep-link.ts'
-import { echo, events, giveBytes, hang, resetStage, stage } from '../fixtures/stage.ts'
+import { echo, events, giveBytes, hang, resetStage, secondArgument, stage } from '../fixtures/stage.ts'
 
 const ROUND_TRIP_MS = 1
 const BYTES = 300_000
@@ -42,7 +44,7 @@ async function connect(megabits: number, route = 'direct') {
   }
   // The link is not measured yet, so the argument and the result each take a stream.
   expect(await streamsFor(echoBytes())).toBe(2)
-  return { b, link, portal, streamsFor, echoBytes }
+  return { mesh, address, b, link, portal, streamsFor, echoBytes }
 }
 
 test('a fast link keeps values of under 1 MiB on the lane', async () => {
@@ -66,6 +68,16 @@ test.each(['direct', 'relayed'])('one value shows that a %s link has become slow
     await streamsFor(echoBytes())
     expect(await streamsFor(echoBytes())).toBe(streams)
   }
+})
+
+test("a client's large arguments always take a stream, because its frames can time out", async () => {
+  const { mesh, address, b } = await connect(10_000)
+  await using client = await openClient('guest', (identity) => startCallingNetwork({ identity, secret: mesh.secret }))
+  const portal = client.rpc.portal({ ...b.target, addresses: [address] })
+  await portal.ping()
+  const opened = vi.spyOn(await client.network.connect(b.id, []), 'newStream')
+  for (let i = 0; i < 4; i++) await portal.run(secondArgument, Buffer.alloc(BYTES))
+  expect(opened).toHaveBeenCalledTimes(4)
 })
 
 test('an old rate admits nothing', async () => {
