@@ -1,4 +1,4 @@
-import type { Stream } from '@libp2p/interface'
+import type { Connection, Stream } from '@libp2p/interface'
 import type { CancelScope } from '../node/scopes/cancel-scope.ts'
 import type { ActorStats } from '../node/actor/actor-stats.ts'
 import type { ActorRef, Cancelled, ProtocolError } from '../node/errors/errors.ts'
@@ -14,6 +14,8 @@ import type { Target } from './caller/target.ts'
 import type { Lanes } from './caller/lanes.ts'
 import { TreeAuth, type StackPolicy } from './wire/tree-auth.ts'
 import { Violations } from './wire/violations.ts'
+import { LaneWindow } from './flow/lane-window.ts'
+import type { FlowLink } from './flow/link.ts'
 import { Portal } from './caller/portal.ts'
 import { pingBehindData } from '../node/network/libp2p-internals/connection-fields.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from './wire/protocol.ts'
@@ -96,6 +98,8 @@ export interface Rpc
   wire(stream: Stream, peer: string): Wire
   /** Enables forwarding of broadcasts to this actor's descendants. */
   serveRelays(find: (peerId: string) => Target | undefined): void
+  /** Sets how long discovery's probes may wait behind large values on a connection. Default: without limit. */
+  protectProbes(waitMs: (connection: Connection) => number): void
   readonly builtins: Builtins
   /** Sets the handler that stops an actor which did not acknowledge its cancel. The handler must not reject. */
   onUnacknowledgedCancel(listener: (actor: ActorRef, why: string) => Promise<void>): void
@@ -126,9 +130,15 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
   const stats = options.stats ?? new Stats()
   const violations = new Violations((...args) => network.drop(...args), stats)
   const isAlive = (peer: string): boolean => network.liveness.isAlive(peer)
-  // Peers time a client's frames out, so a large one would break its lane if the link slowed down.
-  const lanePing = options.isClient === true ? undefined : pingBehindData
-  const owners = new WireOwners(violations, stats, isAlive, lanePing)
+  let probeWaitMs = (_connection: Connection): number => Infinity
+  const newLaneWindow = (connection: Connection, link: FlowLink): LaneWindow =>
+    new LaneWindow(
+      link,
+      () => pingBehindData(connection),
+      () => probeWaitMs(connection),
+    )
+  // Older releases time a client's whole frame out, so a large one would break its lane if the link slowed down.
+  const owners = new WireOwners(violations, stats, isAlive, options.isClient === true ? undefined : newLaneWindow)
   network.onFlood((peer) => violations.flood(peer))
   let findBelow: (peerId: string) => Target | undefined = () => undefined
   const relays = new BroadcastRelay({
@@ -170,6 +180,9 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     wire: (stream, peer) => libp2pWire(stream, owners.of(peer)),
     serveRelays: (find) => {
       findBelow = find
+    },
+    protectProbes: (waitMs) => {
+      probeWaitMs = waitMs
     },
     builtins,
     onUnacknowledgedCancel: (listener) => {

@@ -1,3 +1,4 @@
+import { isRelayed } from '../../node/network/connections/multiaddrs.ts'
 import type { Ring } from '../../node/async/ring.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
@@ -155,6 +156,12 @@ class Shell implements Discovery {
     options.rpc.serveRelays((peerId) => {
       const record = this.state.registry.get(peerId)
       return record?.root === this.self.id ? targetOf(record) : undefined
+    })
+    options.rpc.protectProbes(({ remotePeer, remoteAddr }) => {
+      const { registry, profile } = this.state
+      const areRoots = options.parent === undefined && registry.hasRoot(String(remotePeer))
+      // A relayed connection may run inside one between two roots.
+      return areRoots || isRelayed(String(remoteAddr)) ? profile.suspicion.min : Infinity
     })
     options.rpc.nameCallers((peerId) => this.state.registry.get(peerId)?.name)
     options.rpc.onViolation((peerId, error) => this.report({ type: 'breach', peerId, why: error.message }))

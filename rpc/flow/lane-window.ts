@@ -10,6 +10,8 @@ const MAX_LANE_DELAY_MS = 60
 export const MAX_LANE_WINDOW_BYTES = 2 * 1024 * 1024
 /** The age at which a measured rate no longer admits large values to a lane. @limit Internal */
 export const LANE_RATE_MS = 1_000
+/** Discovery's probes get past the large values on a lane in time, even if the link falls to this rate: about 1 Mbit/s. */
+const SLOWEST_BYTES_PER_MS = 131
 
 /** The part of a link that its lanes depend on. */
 interface Streams {
@@ -29,12 +31,17 @@ interface Streams {
 export class LaneWindow {
   readonly #streams: Streams
   readonly #ping: () => Promise<void>
+  readonly #probeWaitMs: () => number
   #bytes = 0
   #inFlight = 0
   #measuredAt = 0
 
-  /** @param ping resolves when the peer has received all that the connection has sent so far */
-  constructor(streams: Streams, ping: () => Promise<void>) {
+  /**
+   * @param ping resolves when the peer has received all that the connection has sent so far
+   * @param probeWaitMs how long a probe may wait behind the values before a root is declared dead
+   */
+  constructor(streams: Streams, ping: () => Promise<void>, probeWaitMs: () => number) {
+    this.#probeWaitMs = probeWaitMs
     this.#streams = streams
     this.#ping = ping
   }
@@ -85,7 +92,8 @@ export class LaneWindow {
     const bytesPerMs = bytes / ms
     const least = bytesPerMs * (roundTripMs + LANE_DELAY_MS)
     const most = Math.min(MAX_LANE_WINDOW_BYTES, bytesPerMs * (roundTripMs + MAX_LANE_DELAY_MS))
-    this.#bytes = Math.floor(Math.min(most, Math.max(least, this.#bytes)))
+    const safeForProbes = this.#probeWaitMs() * SLOWEST_BYTES_PER_MS
+    this.#bytes = Math.floor(Math.min(most, safeForProbes, Math.max(least, this.#bytes)))
     this.#measuredAt = performance.now()
   }
 }

@@ -1,5 +1,5 @@
 import { PIECE_BYTES } from '../wire/protocol.ts'
-import { LaneWindow } from './lane-window.ts'
+import type { LaneWindow } from './lane-window.ts'
 import { LinkEstimate } from './link-estimate.ts'
 import type { WindowBudget } from './window-budget.ts'
 
@@ -65,12 +65,11 @@ export class FlowLink {
   #restarting = false
   #serving = false
 
-  /** @param ping for the {@link LaneWindow} */
-  constructor(budget: WindowBudget, isLocal = false, ping?: () => Promise<void>) {
+  constructor(budget: WindowBudget, isLocal = false, newLaneWindow?: (link: FlowLink) => LaneWindow) {
     this.#estimate = new LinkEstimate(isLocal)
     this.budget = budget
     this.isLocal = isLocal
-    this.laneWindow = isLocal || ping === undefined ? undefined : new LaneWindow(this, ping)
+    this.laneWindow = isLocal ? undefined : newLaneWindow?.(this)
   }
 
   get roundTripMs(): number {

@@ -7,6 +7,7 @@ import { WindowBudget } from '../flow/window-budget.ts'
 import type { Stats } from '../stats/stats.ts'
 import { onBytes, sendParts } from '../../node/network/libp2p-internals/fast-path/on-bytes.ts'
 import { widenStreamWindow } from '../../node/network/libp2p-internals/stream-window.ts'
+import type { LaneWindow } from '../flow/lane-window.ts'
 import { FlowLink } from '../flow/link.ts'
 import { noteBuffer } from '../../node/system/early-gc.ts'
 import { type Stallable, unwatchStall, watchStall } from './frame-timeout.ts'
@@ -188,7 +189,7 @@ export class WireOwners {
   readonly #violations: Violations
   readonly #stats: Stats
   readonly #isAlive: (peer: string) => boolean
-  readonly #ping: ((connection: Connection) => Promise<void>) | undefined
+  readonly #newLaneWindow: ((connection: Connection, link: FlowLink) => LaneWindow) | undefined
   readonly #traffic = new Map<string, PeerTraffic>()
   readonly #links = new WeakMap<Connection, FlowLink | undefined>()
   readonly #budget = new WindowBudget()
@@ -197,9 +198,9 @@ export class WireOwners {
     violations: Violations,
     stats: Stats,
     isAlive: (peer: string) => boolean = () => false,
-    ping?: (connection: Connection) => Promise<void>,
+    newLaneWindow?: (connection: Connection, link: FlowLink) => LaneWindow,
   ) {
-    this.#ping = ping
+    this.#newLaneWindow = newLaneWindow
     this.#isAlive = isAlive
     this.#violations = violations
     this.#stats = stats
@@ -225,8 +226,8 @@ export class WireOwners {
     if (!this.#links.has(connection)) {
       const address = String(connection.remoteAddr)
       const isInMemory = address.startsWith('/memory/') && !isRelayed(address)
-      const ping = this.#ping?.bind(undefined, connection)
-      this.#links.set(connection, isInMemory ? undefined : new FlowLink(this.#budget, isUnixSocket(address), ping))
+      const newWindow = this.#newLaneWindow?.bind(undefined, connection)
+      this.#links.set(connection, isInMemory ? undefined : new FlowLink(this.#budget, isUnixSocket(address), newWindow))
     }
     return this.#links.get(connection)
   }

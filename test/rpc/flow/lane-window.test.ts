@@ -53,6 +53,13 @@ test('a fast link keeps values of under 1 MiB on the lane', async () => {
   for (const bytes of [1024 * 1024, 10_000_000]) expect(await streamsFor(echoBytes(bytes))).toBe(2)
 })
 
+test('a link that carries probes keeps only what 1 Mbit/s would deliver in their time', async () => {
+  const { mesh, streamsFor, echoBytes } = await connect(10_000)
+  for (const { rpc } of mesh.actors) rpc.protectProbes(() => 3_000)
+  expect(await streamsFor(echoBytes())).toBe(0)
+  expect(await streamsFor(echoBytes(500_000))).toBe(2)
+})
+
 test('a slow link gives each large value a stream', async () => {
   const { streamsFor, echoBytes } = await connect(50)
   for (let i = 0; i < 3; i++) expect(await streamsFor(echoBytes())).toBe(2)
