@@ -24,6 +24,7 @@ const REPLACED = new Map([
   [join(root, 'node/scopes/waits.ts'), shim('absent')],
   [join(root, 'node/system/early-gc.ts'), shim('absent')],
   [join(root, 'node/system/heap-size.ts'), shim('absent')],
+  [join(root, 'rpc/codec/record-walks.ts'), shim('absent')],
   [join(root, 'rpc/stats/stats.ts'), shim('stats')],
 ])
 const GLOBALS = ['Buffer', 'process', 'setTimeout', 'clearTimeout', 'setImmediate', 'queueMicrotask']

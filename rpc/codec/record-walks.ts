@@ -3,9 +3,6 @@ export const MAX_RECORD_WALKS = 256
 /** Characters of the keys of such a set, as JSON. */
 const MAX_KEY_CHARS = 1_024
 
-/** Unlike `getOwnPropertyDescriptor`, this allocates nothing. */
-export const lookupGetter = Reflect.get(Object.prototype, '__lookupGetter__') as (this: object, key: string) => unknown
-
 /** The keys that some records of one value have in common. The walk keeps the other fields. */
 export interface KeySet {
   readonly keys: readonly string[]
@@ -30,8 +27,10 @@ type Walk = (object: object, levels: number, seen: Set<object>, sink: TreeSink) 
 export class RecordWalks {
   readonly #walks = new Map<string, Walk | undefined>()
   readonly #walkField: Walk
+  readonly #lookupGetter: (key: string) => unknown
 
-  constructor(walkField: Walk) {
+  constructor(walkField: Walk, lookupGetter: (key: string) => unknown) {
+    this.#lookupGetter = lookupGetter
     this.#walkField = walkField
   }
 
@@ -55,7 +54,7 @@ export class RecordWalks {
     try {
       // oxlint-disable-next-line typescript/no-implied-eval -- the text depends only on the number of keys
       const bind = new Function('lookupGetter', 'walk', ...names, source) as (...args: unknown[]) => Walk
-      return bind(lookupGetter, this.#walkField, ...keys)
+      return bind(this.#lookupGetter, this.#walkField, ...keys)
     } catch {
       // A content security policy or a Node flag forbids it.
       return undefined

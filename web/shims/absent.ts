@@ -4,6 +4,11 @@
 /** Used only with `instanceof`. */
 export class Readable {}
 
+/** A page sends too few records to pay for the code that compiles their walks. */
+export class RecordWalks {
+  get(): undefined {}
+}
+
 export function causeToSend(): undefined {}
 
 export function areaLog(): Console {
