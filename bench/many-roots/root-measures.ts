@@ -38,7 +38,7 @@ function measure(what: 'idle' | 'pairs' | 'many' | 'most', rows: readonly RowPla
   return {
     id: `roots-${what}`,
     pairs: ['roots'],
-    once: { timeoutMs: 30 * 60_000 },
+    once: { timeoutMs: 90 * 60_000 },
     whyNot: () => whyNoNetwork() ?? whyNoPostgres(),
     command: () => ({ type: 'roots', what }),
     rows,

@@ -11,8 +11,6 @@ const IDLE = isBrief ? 8 : 24
 const SOME = isBrief ? 20 : 48
 const MANY = Number(process.env['GREENROOM_BENCH_MANY_ROOTS'] ?? (isBrief ? 20 : 100))
 const MOST = isBrief ? 20 : 200
-/** Seconds after which the largest mesh goes on with the roots that have started. */
-const START_S = Number(process.env['GREENROOM_BENCH_START_S'] ?? 1_200)
 /** Roots that start at once where the start is not the subject. */
 const AT_ONCE = 3
 const CODE_HOSTS = Number(process.env['GREENROOM_BENCH_CODE_HOSTS'] ?? 10)
@@ -80,7 +78,6 @@ async function manyRoots(): Promise<Reading> {
 
 /** The largest mesh has lighter work, since even at rest it takes much of two cores. */
 async function mostRoots(): Promise<Reading> {
-  const until = performance.now() + START_S * 1_000
   await using mesh = await ManyRoots.open(MOST)
   const step = async (title: string, work: () => Promise<unknown>): Promise<void> => {
     const seconds = await secondsFor(work)
@@ -90,7 +87,7 @@ async function mostRoots(): Promise<Reading> {
   await step('the hosts start', () => mesh.start(CODE_HOSTS, { atOnce: AT_ONCE, upTo: CODE_HOSTS }))
   const load = new Load(mesh)
   await step('the service is deployed', () => load.deploy())
-  await step('the other roots start', () => mesh.start(CODE_HOSTS, { atOnce: AT_ONCE, until }))
+  await step('the other roots start', () => mesh.start(CODE_HOSTS, { atOnce: AT_ONCE }))
   const started = mesh.roots.length
   await step('all subscribe', () => load.subscribe())
   load.startMessages()

@@ -135,14 +135,12 @@ export class ManyRoots implements AsyncDisposable {
    *
    * @param codeHosts how many of the oldest keep a history and accept code
    * @param upTo the number of the last host
-   * @param until the `performance.now()` after which no further root starts
    */
-  async start(codeHosts = 10, { atOnce = 1, upTo = Infinity, until = Infinity } = {}): Promise<void> {
+  async start(codeHosts = 10, { atOnce = 1, upTo = Infinity } = {}): Promise<void> {
     const { hosts } = this.network
     const seed = hosts[0]!
     if (this.roots.length === 0) await this.#startOn(seed, AS_UP)
     await mapConcurrently(hosts.slice(this.roots.length, upTo), atOnce, async (host) => {
-      if (performance.now() > until) return
       await this.#startOn(host, { join: [`${seed.address}:4001`], ...(host.number <= codeHosts && AS_UP) })
     })
     await this.untilAgreed()

@@ -111,7 +111,10 @@ test('an encoded tree outlasts other encodings', () => {
 })
 
 test('the number and the size of compiled walks are bounded', () => {
-  const walks = new RecordWalks(() => true)
+  const walks = new RecordWalks(
+    () => true,
+    () => undefined,
+  )
   expect(walks.get(['k'.repeat(2_000)])).toBeUndefined()
   expect(list(MAX_RECORD_WALKS + 5, (i) => walks.get([`k${i}`])).filter(Boolean)).toHaveLength(MAX_RECORD_WALKS)
 })
