@@ -1,4 +1,5 @@
 // Measures meshes of many real roots, each as on a host of its own, with the installed package.
+import { cpus } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { profiles } from '../../discovery/records/profile.ts'
 import { Load } from '../../test/hosts/support/many-roots-load.ts'
@@ -22,6 +23,10 @@ const WORK_MS = isBrief ? 0 : 20_000
 const IDLE_MS = isBrief ? 1_000 : 30_000
 /** Milliseconds that a suspicion may last in an overloaded mesh. */
 const VERDICT_MS = isBrief ? 0 : 2 * profiles.lan.suspicion.max
+const ROOTS_A_STEP = 10
+/** The machine is calm when this share of its CPU time is idle for a second. */
+const CALM_SHARE = 0.15
+const MAX_CALM_WAIT_S = isBrief ? 0 : 15
 
 await serve(measure, new Promise(() => {}))
 
@@ -83,11 +88,14 @@ async function mostRoots(): Promise<Reading> {
     const seconds = await secondsFor(work)
     const removed = await mesh.wronglyRemoved()
     console.error(`${title}: ${seconds.toFixed(0)} s; ${removed.length} living roots declared dead so far`)
+    await untilCalm()
   }
   await step('the hosts start', () => mesh.start(CODE_HOSTS, { atOnce: AT_ONCE, upTo: CODE_HOSTS }))
   const load = new Load(mesh)
   await step('the service is deployed', () => load.deploy())
-  await step('the other roots start', () => mesh.start(CODE_HOSTS, { atOnce: AT_ONCE }))
+  while (mesh.roots.length < MOST)
+    await step(`${mesh.roots.length + ROOTS_A_STEP} roots run`, () => addRoots(mesh, ROOTS_A_STEP))
+  await step('all know each other', () => mesh.untilAgreed())
   const started = mesh.roots.length
   await step('all subscribe', () => load.subscribe())
   load.startMessages()
@@ -104,6 +112,24 @@ async function mostRoots(): Promise<Reading> {
     mostFailures: failures.length,
     mostLost: lost,
     mostRemoved: wronglyRemoved.length,
+  }
+}
+
+/** A join costs CPU time in every root, and here they share one machine. So each waits until the last is paid for. */
+async function addRoots(mesh: ManyRoots, count: number): Promise<void> {
+  for (let added = 0; added < count; added += 1) {
+    await mesh.add()
+    await untilCalm()
+  }
+}
+
+/** Goes on after its time limit, since the benchmark then shows what an overloaded mesh does. */
+async function untilCalm(): Promise<void> {
+  const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle + times.nice, 0) / cpus().length
+  for (let second = 0; second < MAX_CALM_WAIT_S; second += 1) {
+    const [before, began] = [idleMs(), performance.now()]
+    await delay(1_000)
+    if (idleMs() - before > CALM_SHARE * (performance.now() - began)) return
   }
 }
 

@@ -146,6 +146,14 @@ export class ManyRoots implements AsyncDisposable {
     await this.untilAgreed()
   }
 
+  /** Starts a root on the next host, and waits until it knows all others. */
+  async add(): Promise<void> {
+    const { hosts } = this.network
+    await this.#startOn(hosts[this.roots.length]!, { join: [`${hosts[0]!.address}:4001`] })
+    const names = this.roots.map(({ name }) => name)
+    await this.roots.at(-1)!.ask('untilRoots', names)
+  }
+
   async askAll<C extends keyof RootCommands>(
     command: C,
     ...args: Parameters<RootCommands[C]>
