@@ -182,7 +182,7 @@ async function functionNames(options: ReadonlyMap<string, string>, actor: string
 }
 
 async function kindNames(options: ReadonlyMap<string, string>): Promise<Completions> {
-  const { openChosenStore } = await import('../../durable/cli/entities/with-store.ts')
+  const { openChosenStore } = await import('../durable/entities/with-store.ts')
   await using store = await openChosenStore(Object.fromEntries(options))
   return named((await store.kinds()).map(({ kind }) => kind).filter((kind) => PLAIN.test(kind)))
 }

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { givenStore } from '../../durable/cli/given-store.ts'
+import { givenStore } from '../durable/given-store.ts'
 import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { meshOfInvitation } from '../../features/joining/accept-invitation.ts'
 import { shellQuote } from '../../node/system/shell-quote.ts'

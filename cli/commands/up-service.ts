@@ -20,7 +20,7 @@ export function takeNotifySocket(): string | undefined {
 
 /** Tells systemd that the host is ready, once it serves. After the bound it does so anyway, because a cure needs the root. */
 export async function notifyWhenServing({ rpc, self }: ActorRuntime, socket: string): Promise<void> {
-  const { HOST_READY_MS, showUnready, untilServing } = await import('../../deploy/cli/until-serving.ts')
+  const { HOST_READY_MS, showUnready, untilServing } = await import('../deploy/until-serving.ts')
   for (const unready of await untilServing(rpc.portal(self), HOST_READY_MS)) log.warn(showUnready(unready))
   // Node cannot send to a Unix datagram socket.
   await runHelper('systemd-notify', ['--ready'], { ...process.env, NOTIFY_SOCKET: socket }).catch((error: unknown) =>

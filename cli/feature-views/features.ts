@@ -1,6 +1,6 @@
-import { deployView } from '../../deploy/cli/view.ts'
-import { hostingView } from '../../features/hosting/cli/view.ts'
-import { entityView } from '../../durable/cli/view.ts'
+import { deployView } from '../deploy/view.ts'
+import { hostingView } from '../features/hosting/view.ts'
+import { entityView } from '../durable/view.ts'
 import type { MeshPoll } from '../kit/model/mesh-poll.ts'
 import type { DashboardRoute, FeatureView, WatchTab } from '../kit/views/feature-view.ts'
 

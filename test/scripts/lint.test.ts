@@ -56,7 +56,7 @@ test('lint refuses an import from a higher layer or sub-folder', () => {
     'nursery/spawn/lazy.ts': "export const load = () => import('../../features/hosting/hosting.ts')",
     'features/chaos/unlisted.ts': "export * from '../debug/feature.ts'",
     'features/chaos/command.ts': "export * from './cli/declare.ts'",
-    'features/chaos/cli/program.ts': "export * from '../../../cli/commands/call.ts'",
+    'cli/features/chaos/program.ts': "export * from '../../../cli/commands/call.ts'",
     'durable/timers/higher.ts': "export * from '../replica/replica.ts'",
     'durable/store/sqlite/other.ts': "export * from '../postgres/pool.ts'",
     'durable/store/sqlite/higher.ts': "export * from '../../kind/kind.ts'",
@@ -68,9 +68,9 @@ test('lint refuses an import from a higher layer or sub-folder', () => {
   const downwards = {
     'nursery/runtime/lower.ts': "export * from '../process/children.ts'",
     'features/chaos/listed.ts': "export * from '../observer/follow-mesh.ts'",
-    'features/chaos/cli/declare.ts': "export * from '../../../cli/kit/io.ts'",
+    'cli/features/chaos/declare.ts': "export * from '../../../cli/kit/io.ts'",
     'durable/workflow/lower.ts': "export * from '../timers/timers.ts'",
-    'cli/commands/feature.ts': "export * from '../../durable/cli/view.ts'",
+    'cli/commands/feature.ts': "export * from '../../cli/durable/view.ts'",
   }
   expect(refused({ ...upwards, ...downwards })).toEqual(Object.keys(upwards))
 })

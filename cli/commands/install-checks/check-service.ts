@@ -1,6 +1,6 @@
 // Finds what would keep a host from working, before `install` changes anything.
 import { readGivenSecret } from '../../../discovery/admission/secret-file.ts'
-import { givenStore } from '../../../durable/cli/given-store.ts'
+import { givenStore } from '../../durable/given-store.ts'
 import { GreenroomError } from '../../../node/errors/errors.ts'
 import { readOptions } from '../../../node/input/read-options.ts'
 import { loadRootConfig } from '../../../startup/root/root-config.ts'

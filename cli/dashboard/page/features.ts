@@ -1,7 +1,7 @@
-import { deployPage } from '../../../deploy/cli/page/deployments.tsx'
-import { hostingPage } from '../../../features/hosting/cli/page/stale-code.tsx'
-import { entityPage } from '../../../durable/cli/page/entities.tsx'
-import { runPage } from '../../../durable/cli/page/runs.tsx'
+import { deployPage } from '../../deploy/page/deployments.tsx'
+import { hostingPage } from '../../features/hosting/page/stale-code.tsx'
+import { entityPage } from '../../durable/page/entities.tsx'
+import { runPage } from '../../durable/page/runs.tsx'
 import type { FeaturePage } from '../../kit/page/feature-page.ts'
 
 /** Every feature that adds to the page. The page runs in a browser, so it cannot use `cli/feature-views/features.ts`. */

@@ -6,7 +6,7 @@ import { type Page, press } from '../../../cli/watch/press.ts'
 import { drawScreen } from '../../../cli/watch/screen.ts'
 import type { ScreenData } from '../../../cli/watch/screen-data.ts'
 import { MAX_FILTER, START, TABS, type ViewState } from '../../../cli/watch/view-state.ts'
-import { DEPLOYMENTS_POLL } from '../../../deploy/cli/deployment-reader.ts'
+import { DEPLOYMENTS_POLL } from '../../../cli/deploy/deployment-reader.ts'
 import type { ActorVitals, MemberSnapshot } from '../../../index.ts'
 
 const NOW = 1_800_000_000_000

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { RowWithDomains } from '../../../deploy/cli/with-domains.ts'
+import type { RowWithDomains } from '../../../cli/deploy/with-domains.ts'
 import { joinMesh } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { INSTALL_MS } from '../../support/installed.ts'

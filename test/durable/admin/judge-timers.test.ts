@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { judgeTimers } from '../../../durable/cli/judge-timers.ts'
+import { judgeTimers } from '../../../cli/durable/judge-timers.ts'
 
 function judged(timerDelayMs: number, heldMs: number): string {
   const heldKeys = [{ key: 'lot-7', function: 'bid', heldMs }]

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { judgeTimers } from '../../../durable/cli/judge-timers.ts'
+import { judgeTimers } from '../../../cli/durable/judge-timers.ts'
 import { type EntityScheduleOptions, sleep } from '../../../index.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { failureOf } from '../../support/failure-of.ts'

@@ -1,0 +1,175 @@
+import { resolve } from 'node:path'
+import { badOption, EXIT } from '../kit/command-error.ts'
+import type { MeshView } from '../kit/mesh/mesh-view.ts'
+import { openOutput, type Output } from '../kit/output/output.ts'
+import { visible } from '../kit/output/text.ts'
+import { unquote } from '../../node/input/unquote.ts'
+import { printVersion } from '../features/code/print-version.ts'
+import { ownPlatform } from '../../features/code/format/platform.ts'
+import { hasSettings, type Settings } from '../../deploy/records/deployment.ts'
+import { type Deployment, deploymentOf } from '../../deploy/status/merged-deployment.ts'
+import { findHost, selects } from '../../deploy/policy/placement.ts'
+import { assignmentsOf } from '../../deploy/policy/plan.ts'
+import { readDeploymentName } from '../../deploy/records/shapes.ts'
+import { type ChosenRollout, chooseRollout } from '../../deploy/rollout/choose-rollout.ts'
+import { DeployedCode } from '../../deploy/rollout/deployed-code.ts'
+import { type Hosts, requireRecent, requireUpgraded } from '../../deploy/rollout/hosts.ts'
+import { releaseSender } from '../../deploy/rollout/send-release.ts'
+import { findSource, type Source } from '../../deploy/rollout/source.ts'
+import { chooseSettings } from './choose-settings.ts'
+import { chooseVariables, type GivenVariables, givenVariables } from './choose-variables.ts'
+import type { DeployOptions } from './declare.ts'
+import { readSelector } from './find-typed.ts'
+import { followRollout } from './follow-rollout.ts'
+import { rollBack } from './roll-back.ts'
+import { RolloutPrinter } from './rollout-printer.ts'
+import { withHosts } from './with-hosts.ts'
+
+/** A dry run lists so many packages, so that what stays behind remains on the screen. @limit Internal */
+const DRY_RUN_PACKAGES = 5
+
+type Options = DeployOptions['deploy']
+
+/** A deploy's command line, checked as far as that needs no mesh. */
+interface Request {
+  readonly name: string
+  readonly source: Source
+  readonly options: Options
+  readonly variables: GivenVariables
+  readonly output: Output
+  readonly printer: RolloutPrinter
+}
+
+/** Deploys a file or folder, or rolls a deployment back. Returns the exit code. */
+export async function deploy(given: string | undefined, options: Options): Promise<number> {
+  // The title replaces the command line in process lists.
+  if (options.env) process.title = 'greenroom deploy'
+  if (options.rollback === true) return await rollBack(given, options)
+  if (options.to !== undefined)
+    throw badOption('--to chooses the release of a rollback: give --rollback too, or --on for hosts')
+  if (options.keepEnv === true) throw badOption('--keep-env is for --rollback: a deploy keeps the variables anyway')
+  const request = readRequest(given, options)
+  if (options.dryRun === true) return await dryRun(request)
+  return await withHosts(options, async (hosts, meshView) => await deployToHosts(request, hosts, meshView))
+}
+
+function readRequest(given: string | undefined, options: Options): Request {
+  if (given === undefined) throw badOption('give the folder or module first, as in: greenroom deploy . --on alpha')
+  const source = findSource(given)
+  if (source === undefined)
+    throw badOption(
+      `${resolve(given)} is not a file or folder: give a project's folder, or a module that calls expose()`,
+    )
+  const name = readDeploymentName(options.name === undefined ? source.defaultName : unquote(options.name))
+  // This reports a bad flag before the mesh is asked for the settings that stay.
+  chooseSettings(options, source)
+  const output = openOutput(options.json === true)
+  const printer = new RolloutPrinter(name, output)
+  return { name, source, options, variables: givenVariables(options, printer.warnOnce), output, printer }
+}
+
+/** Prints what a host like this machine would get. */
+async function dryRun({ name, source, options, variables, output, printer }: Request): Promise<number> {
+  const warn = printer.warnOnce
+  const code = new DeployedCode(source, chooseSettings(options, source).settings, warn)
+  try {
+    await printVersion(await code.version(ownPlatform()), output, DRY_RUN_PACKAGES)
+  } finally {
+    await code.close()
+  }
+  const start = code.start(ownPlatform())
+  if (start?.release !== undefined) printer.tell(`one host would run the release command: ${start.release}`)
+  if (start?.before !== undefined) printer.tell(`each host would first run: ${start.before}`)
+  if (start !== undefined) printer.tell(`each instance of ${name} would run: ${start.run}`)
+  if (start?.isSimple === false) warn('that script cannot share its port, so each rollout would stop it first')
+  if (variables.values.length > 0) printer.tell(`it would get ${variables.values.map(([one]) => one).join(', ')}`)
+  return EXIT.done
+}
+
+async function deployToHosts(request: Request, hosts: Hosts, meshView: MeshView): Promise<void> {
+  const { name, source, options, output, printer } = request
+  const warn = printer.warnOnce
+  const deployment = deploymentOf(name, hosts.answers)
+  requireSameSource(request, deployment)
+  const on = options.on && readSelector(options.on, hosts, deployment)
+  const rollout = chooseRollout({ ...options, on }, deployment, hosts, source.isFolder)
+
+  warnOfAbsentHosts(deployment, warn)
+  const chosen = chooseSettings(options, source, deployment.latest)
+  requirePort(chosen.settings)
+  requireOwnDomains(name, chosen.settings, hosts)
+  const variables = await chooseVariables(request.variables, deployment, meshView, { warn, stamp: rollout.draft.stamp })
+  const draft = { ...rollout.draft, variableStamps: variables.stamps }
+  const settings = { ...chosen.settings, variables: variables.listed }
+  if (source.isFolder || hasSettings(settings)) await requireUpgraded(meshView, hosts, rollout.placement.targets)
+  await requireRecentSettings(settings, rollout, hosts, meshView)
+
+  const code = new DeployedCode(source, settings, warn)
+  const releaseFor = releaseSender({ ...chosen, settings, code }, rollout, deployment, printer.onEvent)
+  try {
+    await followRollout(
+      { ...rollout, draft, deployment, hosts, variables: variables.values, releaseFor },
+      meshView,
+      printer,
+      output,
+    )
+  } catch (error) {
+    // The next deploy would otherwise start the new code without its migration.
+    if (
+      settings.releaseCommand !== undefined &&
+      settings.releaseCommand !== deployment.latest?.settings?.releaseCommand
+    )
+      warn('the hosts may not remember the flags of a deploy that has failed: give --release-command again next time')
+    throw error
+  } finally {
+    await code.close()
+  }
+}
+
+function requirePort({ port, health, domains }: Settings): void {
+  if (port !== undefined) return
+  if (health !== undefined) throw badOption('--health needs the port to ask: give --port too, or --no-health')
+  if (domains !== undefined) throw badOption('--domain needs the port to forward to: give --port too, or --no-domain')
+}
+
+function requireOwnDomains(name: string, { domains = [] }: Settings, { answers }: Hosts): void {
+  for (const other of answers.flatMap(({ deployments }) => deployments)) {
+    const taken = other.current?.settings?.domains?.find((domain) => domains.includes(domain))
+    if (taken === undefined || other.name === name) continue
+    throw badOption(visible(`the deployment ${other.name} has the domain ${taken}: first deploy that one without it`))
+  }
+}
+
+/** A host of 0.4.0 would drop these settings, also when it takes the release from a peer. */
+async function requireRecentSettings(
+  settings: Settings,
+  { placement }: ChosenRollout,
+  hosts: Hosts,
+  meshView: MeshView,
+): Promise<void> {
+  const { releaseCommand, assets, domains } = settings
+  const used = { '--assets': assets?.[0], '--release-command': releaseCommand, '--domain': domains }
+  const [flag] = Object.entries(used).find(([, value]) => value !== undefined) ?? []
+  if (flag === undefined) return
+  const { targets, keep } = placement
+  const spares = hosts.members.filter((host) => keep !== undefined && selects(keep.on, host))
+  await requireRecent(meshView, hosts, [...targets, ...spares], flag)
+}
+
+/** Another command may have reached only those hosts, and this one would then undo its settings. */
+function warnOfAbsentHosts({ plan, up, latest }: Deployment, warn: (message: string) => void): void {
+  const absent = assignmentsOf(plan).filter((host) => !host.isRemoved && findHost(up, host) === undefined)
+  if (absent.length === 0 || latest === undefined) return
+  const names = [...new Set(absent.map(({ name }) => name))].toSorted().join(', ')
+  const risk =
+    'If a later one reached only hosts that are away, its variables are merged in when they return, but give its other flags again'
+  warn(`away: ${names}. The settings and variables that stay are those of release ${latest.serial}. ${risk}`)
+}
+
+/** Two projects may well have the same default name. */
+function requireSameSource({ name, source, options }: Request, { latest }: Deployment): void {
+  const recorded = latest?.source ?? source.label
+  if (options.name !== undefined || recorded === source.label) return
+  const cure = `give --name with another name, or --name ${name} to replace it`
+  throw badOption(visible(`the deployment ${name} runs ${recorded}, and this is ${source.label}: ${cure}`))
+}

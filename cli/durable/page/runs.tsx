@@ -1,0 +1,126 @@
+import { computed } from '@preact/signals'
+import type { VNode } from 'preact'
+import type { FeaturePage } from '../../kit/page/feature-page.ts'
+import { clock, count, duration } from '../../kit/page/format.ts'
+import { Badge, Empty, Filter, Segments } from '../../kit/page/parts/basics.tsx'
+import { type Column, Table } from '../../kit/page/parts/table.tsx'
+import { useQuery } from '../../kit/page/request.ts'
+import { choose, hrefWith, route } from '../../kit/page/route.ts'
+import { actors } from '../../kit/page/state.ts'
+import { STARTED_STATUSES } from '../../../durable/kind/run-state.ts'
+import { type EntityReading, RUN_PAGE, type RunSummary } from '../messages.ts'
+import { Key } from './key.tsx'
+import { Queues } from './queues.tsx'
+import { RunTree, Status, useTicks } from './run-tree.tsx'
+import { RunTroubles } from './run-troubles.tsx'
+
+const ROWS_A_PAGE = 20
+
+/** The workflows that are served, by name, with the number of their stuck runs. */
+const workflows = computed((): Map<string, number> => {
+  const found = new Map<string, number>()
+  for (const actor of actors.value.values()) {
+    const reading: EntityReading | undefined = actor.reading
+    for (const { kind, runs } of reading?.entities ?? []) if (runs) found.set(kind, (found.get(kind) ?? 0) + runs.stuck)
+  }
+  return new Map([...found].sort(([a], [b]) => (a < b ? -1 : 1)))
+})
+
+export const runPage: FeaturePage = {
+  view: {
+    path: 'runs',
+    label: 'Runs',
+    Page: Runs,
+    isUsed: () => workflows.value.size > 0,
+  },
+  MapNotes: () => (workflows.value.size === 0 ? null : <RunTroubles workflows={[...workflows.value.keys()]} />),
+}
+
+function Runs(): VNode {
+  const { run } = route.value.choices
+  const [, ofRun, key = ''] = /^([^/]+)\/(.*)$/s.exec(run ?? '') ?? []
+  const workflow = route.value.choices['workflow'] ?? [...workflows.value.keys()][0]
+  return (
+    <>
+      <div class="toolbar">
+        <h1>Runs</h1>
+        <Filter label="Keys that begin with" />
+      </div>
+      {ofRun !== undefined && <RunTree key={run} run={{ workflow: ofRun, key }} />}
+      <Queues />
+      {workflow === undefined ? (
+        <Empty icon="clock" title="No workflows">
+          <p>
+            They appear when an actor serves a module that was declared with <code>workflow</code>.
+          </p>
+        </Empty>
+      ) : (
+        <RunList workflow={workflow} />
+      )}
+    </>
+  )
+}
+
+const COLUMNS: readonly Column<RunSummary>[] = [
+  {
+    title: 'Key',
+    cell: ({ workflow, key }) => (
+      <a href={hrefWith({ run: `${workflow}/${key}` })}>
+        <Key text={key} />
+      </a>
+    ),
+  },
+  { title: 'Status', cell: ({ status }) => <Status status={status} /> },
+  { title: 'Started', cell: ({ startedAt }) => clock(startedAt) },
+  { title: 'Time', cell: ({ startedAt, endedAt }) => duration((endedAt ?? Date.now()) - startedAt) },
+  {
+    title: 'Note',
+    cell: ({ note }) => (
+      <bdi class="clip muted" title={note}>
+        {note}
+      </bdi>
+    ),
+  },
+]
+
+function RunList({ workflow }: { workflow: string }): VNode {
+  const { status, q: prefix } = route.value.choices
+  const query = { workflow, status: status || undefined, prefix: prefix || undefined }
+  const { value, error } = useQuery<RunSummary[]>('/runs/list', query, useTicks())
+  const stuck = [...workflows.value].filter(([, number]) => number > 0)
+  return (
+    <section class="card entity runs" aria-label="Runs">
+      <header>
+        <select
+          aria-label="Workflow"
+          value={workflow}
+          onChange={(event) => choose({ workflow: event.currentTarget.value })}
+        >
+          {Array.from(workflows.value.keys(), (name) => (
+            <option key={name}>{name}</option>
+          ))}
+        </select>
+        <Segments name="status" options={[['', 'all'], ...STARTED_STATUSES.map((one) => [one, one] as const)]} />
+        {stuck.map(([name, number]) => (
+          <a href={hrefWith({ workflow: name, status: 'stuck' })}>
+            <Badge tone="bad">
+              {name}: {count(number)} stuck
+            </Badge>
+          </a>
+        ))}
+      </header>
+      {error !== undefined && <p class="aside bad toned">No list: {error}</p>}
+      {value !== undefined && (
+        <Table
+          columns={COLUMNS}
+          rows={value}
+          size={ROWS_A_PAGE}
+          minor={['Started', 'Note']}
+          keyOf={({ key }) => key}
+          empty="No run matches."
+        />
+      )}
+      {value?.length === RUN_PAGE && <p class="aside">These are the newest {RUN_PAGE}.</p>}
+    </section>
+  )
+}

@@ -1,0 +1,33 @@
+import type { MeshView } from '../../kit/mesh/mesh-view.ts'
+import type { Portal } from '../../../index.ts'
+import { operatorName } from '../../../node/actor/operator-name.ts'
+import { streamRetry, whyNoRetry } from '../../../durable/admin/builtins.ts'
+import { ENTITY_CALL_MS, isAnswer } from '../../../durable/kind/protocol.ts'
+import { newId } from '../../../durable/transaction/turn.ts'
+import { type RetryAnswer, type RetryFlags, showFlags } from '../../../durable/workflow/retry/retry-types.ts'
+import { askReplica, isTooOld } from '../ask-replica.ts'
+import { steerRun } from './ask-runs.ts'
+
+/** Asks any replica to retry a run. A reason is not escaped yet. */
+export async function askRetry(
+  meshView: MeshView,
+  workflow: string,
+  key: string,
+  flags: RetryFlags,
+): Promise<RetryAnswer> {
+  const id = newId()
+  let asked: Portal | undefined
+  const retry = async (portal: Portal): Promise<RetryAnswer> => {
+    asked = portal
+    const [reply] = await Array.fromAsync(streamRetry(portal, { workflow, key, id, as: operatorName() }, flags))
+    if (reply === undefined || !isAnswer(reply)) throw new Error(reply?.message ?? `${portal.name} has not answered`)
+    return reply[0]
+  }
+  try {
+    return await askReplica(meshView, workflow, retry, undefined, ENTITY_CALL_MS)
+  } catch (error) {
+    if (!isTooOld(error)) throw error
+    if (flags.dryRun === true || showFlags(flags) !== '') return whyNoRetry(asked!)
+    return (await steerRun(meshView, 'retry', { workflow, key })) ?? true
+  }
+}

@@ -1,0 +1,93 @@
+// The dashboard's requests about runs. Replicas check the rights. Their text is escaped here.
+import type { IncomingMessage } from 'node:http'
+import { readKey } from '../../kit/input/read-key.ts'
+import type { MeshView } from '../../kit/mesh/mesh-view.ts'
+import { visible } from '../../kit/output/text.ts'
+import { HttpError } from '../../kit/routes/guard.ts'
+import { readBody } from '../../kit/routes/read-request.ts'
+import type { DashboardRoute } from '../../kit/views/feature-view.ts'
+import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
+import * as option from '../../../node/input/option-types.ts'
+import { currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { STARTED_STATUSES } from '../../../durable/kind/run-state.ts'
+import type { RunValue, TreeRow } from '../../../durable/workflow/tree-rows.ts'
+import { whyUnanswered } from '../ask-replica.ts'
+import {
+  RUN_PAGE,
+  type RunQuery,
+  type RunSummary,
+  STEERED,
+  type SteerRequest,
+  type TroubleCounts,
+  type ValueQuery,
+} from '../messages.ts'
+import { refuse, visibleLines } from '../routes.ts'
+import { showKey } from '../show-stored.ts'
+import { countTroubles, findRuns, readRunTree, readRunValues, steerRun } from './ask-runs.ts'
+
+const COUNTED_AT_ONCE = 4
+
+const text = option.string()
+const RUN = { workflow: text, key: text }
+
+export const RUN_ROUTES: readonly DashboardRoute[] = [
+  { path: '/runs/list', isAct: false, answer: list },
+  { path: '/runs/tree', isAct: false, answer: tree },
+  { path: '/runs/values', isAct: false, answer: values },
+  { path: '/runs/troubles', isAct: false, answer: troubles },
+  { path: '/runs/steer', isAct: true, answer: steer },
+]
+
+/** Keys are spelt as the command takes them. */
+async function list(meshView: MeshView, request: IncomingMessage): Promise<RunSummary[]> {
+  const types = { workflow: text, status: option.oneOf(STARTED_STATUSES), prefix: text }
+  const { prefix, ...query } = await readBody<RunQuery>(request, types, 'workflow')
+  const runs = await findRuns(meshView, { ...query, prefix: prefix && readKey(prefix, 'the prefix') }, RUN_PAGE).catch(
+    refuse,
+  )
+  return runs.map((run) => ({ ...run, key: showKey(run.key), note: visible(run.note) }))
+}
+
+async function tree(meshView: MeshView, request: IncomingMessage): Promise<TreeRow[]> {
+  const { workflow, key } = await readBody<Omit<SteerRequest, 'act'>>(request, RUN, 'workflow', 'key')
+  const rows = await readRunTree(meshView, workflow, readKey(key, 'the key'), true).catch(refuse)
+  return rows.map((row) => ({
+    ...row,
+    name: visible(row.name),
+    workflow: row.workflow && visible(row.workflow),
+    key: row.key === undefined ? undefined : showKey(row.key),
+    error: row.error && visibleLines(row.error),
+    shown: row.shown && visible(row.shown),
+    traceId: row.traceId && visible(row.traceId),
+  }))
+}
+
+async function values(meshView: MeshView, request: IncomingMessage): Promise<RunValue[]> {
+  const { workflow, key, id } = await readBody<ValueQuery>(request, { ...RUN, id: text }, 'workflow', 'key', 'id')
+  const found = await readRunValues(meshView, workflow, readKey(key, 'the key'), [id]).catch(refuse)
+  return found.map((value) => ({ ...value, text: visibleLines(value.text) }))
+}
+
+async function troubles(meshView: MeshView, request: IncomingMessage): Promise<TroubleCounts[]> {
+  const { workflows } = await readBody<{ workflows: readonly string[] }>(
+    request,
+    { workflows: option.list(text) },
+    'workflows',
+  )
+  return await mapConcurrently(workflows, COUNTED_AT_ONCE, async (workflow) => {
+    try {
+      return { workflow, ...(await countTroubles(meshView, workflow)) }
+    } catch (error) {
+      currentScope().throwIfCancelled()
+      return { workflow, error: whyUnanswered(error) }
+    }
+  })
+}
+
+async function steer(meshView: MeshView, request: IncomingMessage): Promise<{ message: string }> {
+  const types = { ...RUN, act: option.oneOf(['cancel', 'retry', 'kill']) }
+  const { act, workflow, key } = await readBody<SteerRequest>(request, types, 'act', 'workflow', 'key')
+  const refusal = await steerRun(meshView, act, { workflow, key: readKey(key, 'the key') }).catch(refuse)
+  if (refusal !== null) throw new HttpError(409, visible(`${workflow} ${key} was left as it is, because ${refusal}`))
+  return { message: visible(`${workflow} ${key} ${STEERED[act]}`) }
+}
