@@ -24,7 +24,7 @@ import { copyMembership, TestMachines } from './test-machines.ts'
 import { loadTestConfig, readTestOptions, type TestActorOptions, type TestMeshOptions } from './test-options.ts'
 import type { StoreSettings } from '../durable/store/feature.ts'
 import { openMemory } from '../durable/store/memory/memory.ts'
-import { testHooks } from '../durable/workflow/test-hooks.ts'
+import { testHooks } from '../durable/workflow/driver/test-hooks.ts'
 import { Replays, type RunObserver } from './workflows/replays.ts'
 import { gatewayLinkOf } from '../features/guest/feature.ts'
 

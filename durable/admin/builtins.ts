@@ -13,10 +13,10 @@ import {
 } from '../../rpc/functions/define-builtin.ts'
 import type { Reply } from '../kind/protocol.ts'
 import type { Erased, EraseOptions } from '../kind/query-types.ts'
-import type { RetryAnswer, RetryFlags } from '../workflow/retry/retry-types.ts'
+import type { RetryAnswer, RetryFlags } from '../workflow/format/retry-types.ts'
 import type { BlockedStep } from '../workflow/self-waits.ts'
-import type { WorkflowCounts } from '../workflow/stored-workflows.ts'
-import { MAX_TREE_ROWS, RUN_ACTS, type RunValue, type TreeRow } from '../workflow/tree-rows.ts'
+import type { WorkflowCounts } from '../workflow/read/stored-workflows.ts'
+import { MAX_TREE_ROWS, RUN_ACTS, type RunValue, type TreeRow } from '../workflow/format/tree-rows.ts'
 import { WORK_ACTS, type WorkList, type WorkOutcome } from './work.ts'
 
 /**

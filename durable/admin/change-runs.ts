@@ -1,7 +1,7 @@
 // Retries or cancels the runs of a query, one request for each. It stores nothing itself, so it can simply be run again.
 import type { EntityFilter, EntityQuery } from '../kind/query-types.ts'
 import type { BulkReport } from '../kind/retry-options.ts'
-import type { RetryAnswer } from '../workflow/retry/retry-types.ts'
+import type { RetryAnswer } from '../workflow/format/retry-types.ts'
 
 /** The requests that a retry or cancel of many runs has open, and the refusals and warnings that it lists. @limit Internal, with LISTED_REFUSALS */
 const CHANGES_AT_ONCE = 32

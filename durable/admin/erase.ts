@@ -11,7 +11,7 @@ import type { TextRange } from '../store/store-queries.ts'
 import { type Store, type StoredRow, type StoredTimer, StoreFailed, type StoreWrite } from '../store/store.ts'
 import { isInRange, prefixRange, textAfter } from '../store/text-order.ts'
 import { isWork, readTimer } from '../store/timer-status.ts'
-import { descendantsOf, sendsAtDeletion } from '../workflow/erase-runs.ts'
+import { descendantsOf, sendsAtDeletion } from '../workflow/read/erase-runs.ts'
 import { isQueueRow } from './queue-rows.ts'
 
 /** How often `erase` goes over its keys while calls keep writing them. It then fails with `ENTITY_BUSY`. @limit Internal */

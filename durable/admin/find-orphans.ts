@@ -6,8 +6,8 @@ import { escapeText, pathOf, splitPath } from '../store/format.ts'
 import type { TextRange } from '../store/store-queries.ts'
 import type { Store } from '../store/store.ts'
 import { isInRange, prefixRange, textAfter } from '../store/text-order.ts'
-import { pagesWithStarts } from '../workflow/stored-start.ts'
-import { findStoredWorkflows } from '../workflow/stored-workflows.ts'
+import { pagesWithStarts } from '../workflow/read/stored-start.ts'
+import { findStoredWorkflows } from '../workflow/read/stored-workflows.ts'
 
 /** Yields ranges of paths that together hold all descendants of these runs, and nothing else. @throws StoreFailed */
 export async function* findOrphans(store: Store, runs: TextRange): AsyncGenerator<TextRange> {

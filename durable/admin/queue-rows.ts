@@ -2,7 +2,7 @@
 import { isQueueKey, QUEUE_PREFIX } from '../kind/run-names.ts'
 import { pathOf, splitPath } from '../store/format.ts'
 import type { Store, StoredRow } from '../store/store.ts'
-import { isRunRow } from '../workflow/run.ts'
+import { isRunRow } from '../workflow/format/run.ts'
 
 export function isQueueRow({ path, state }: StoredRow): boolean {
   return isQueueKey(splitPath(path).key) && isRunRow(state)

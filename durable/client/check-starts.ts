@@ -4,7 +4,7 @@ import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { checkArguments } from '../../rpc/functions/check-arguments.ts'
 import type { Kind } from '../kind/kind.ts'
-import { checkStart } from '../workflow/check-start.ts'
+import { checkStart } from '../workflow/format/check-start.ts'
 import type { ListedStart, StartList } from './start-list.ts'
 
 /** Returns the outputs of the workflow's schemas. @throws what a replica would */

@@ -8,7 +8,7 @@ import { decode } from '../../rpc/codec/codec.ts'
 import { throughOutages } from '../kind/outages.ts'
 import { type Emitted, EmittedFilter, FOLLOW } from '../kind/run-state.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
-import type { EncodedEmitted } from '../workflow/emissions.ts'
+import type { EncodedEmitted } from '../workflow/replay/emissions.ts'
 import { streamFromReplicas } from './replica-stream.ts'
 
 /**

@@ -26,11 +26,11 @@ import { callOf, withCheckedArguments } from '../transaction/call.ts'
 import { Calls } from '../transaction/calls.ts'
 import { Transaction } from '../transaction/transaction.ts'
 import { newId } from '../transaction/turn.ts'
-import { checkStart } from '../workflow/check-start.ts'
-import { never } from '../workflow/effects.ts'
-import { encodeValue } from '../workflow/journal.ts'
-import { asRun, clearRun, isInUse, isStarted, newRun, type Run } from '../workflow/run.ts'
-import { startOf } from '../workflow/stored-start.ts'
+import { checkStart } from '../workflow/format/check-start.ts'
+import { never } from '../workflow/replay/effects.ts'
+import { encodeValue } from '../workflow/format/journal.ts'
+import { asRun, clearRun, isInUse, isStarted, newRun, type Run } from '../workflow/format/run.ts'
+import { startOf } from '../workflow/read/stored-start.ts'
 
 const REMEMBERED_DUPLICATES = 1_000
 

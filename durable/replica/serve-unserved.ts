@@ -4,7 +4,7 @@ import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { kinds } from '../kind/kind.ts'
 import { SCHEMA } from '../store/migrations.ts'
-import { countIfOpen, findStoredWorkflows, type WorkflowCounts } from '../workflow/stored-workflows.ts'
+import { countIfOpen, findStoredWorkflows, type WorkflowCounts } from '../workflow/read/stored-workflows.ts'
 import { replicaState } from './replica-state.ts'
 
 /** Counts the runs of each workflow that has open ones in this actor's store, and no replica. @throws StoreFailed */

@@ -2,12 +2,12 @@ import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import type { Kind } from '../kind/kind.ts'
 import { StoreFailed } from '../store/store.ts'
 import { MAX_SHOWN_KEYS } from '../transaction/kind-counts.ts'
-import type { Drivers } from './drivers.ts'
-import { refOf, type RunRef } from './local-calls.ts'
-import { PacedRead } from './paced-read.ts'
+import type { Drivers } from './driver/drivers.ts'
+import { refOf, type RunRef } from './format/local-calls.ts'
+import { PacedRead } from './read/paced-read.ts'
 import { QueueStats } from './queue/queue-stats.ts'
 import type { Queue } from './queue/queue.ts'
-import type { RunFinder } from './run-finder.ts'
+import type { RunFinder } from './format/run-finder.ts'
 
 /** Stuck runs of one workflow that the vitals count. @limit Internal */
 const MAX_COUNTED_STUCK = 1_000

@@ -22,22 +22,22 @@ import type { StoreClock } from '../store/store-clock.ts'
 import type { Store, StoreWrite } from '../store/store.ts'
 import type { Owners } from '../timers/owners.ts'
 import type { Calls } from '../transaction/calls.ts'
-import { abortStepsWhenCutOff } from './cut-off.ts'
-import { Drivers } from './drivers.ts'
-import { Follower } from './follower.ts'
+import { abortStepsWhenCutOff } from './driver/cut-off.ts'
+import { Drivers } from './driver/drivers.ts'
+import { Follower } from './driver/follower.ts'
 import { applyMessage, type Message } from './functions.ts'
-import type { LoadTimer } from './journal.ts'
-import { decodeRun, LocalCalls, refOf, type RunRef } from './local-calls.ts'
-import type { Assignment } from './operation-types.ts'
+import type { LoadTimer } from './format/journal.ts'
+import { decodeRun, LocalCalls, refOf, type RunRef } from './format/local-calls.ts'
+import type { Assignment } from './format/operation-types.ts'
 import { readQueueNews } from './queue/hints.ts'
 import { localReceivers } from './queue/queue-peers.ts'
 import { Queue } from './queue/queue.ts'
 import type { Worker } from './queue/worker.ts'
-import { RunFinder } from './run-finder.ts'
+import { RunFinder } from './format/run-finder.ts'
 import { RunStats } from './run-stats.ts'
-import { driverOf, isDrivenBy, isRun, type Run, slotOf } from './run.ts'
-import { Sweeper } from './sweeper.ts'
-import type { RunHost } from './workflow-row.ts'
+import { driverOf, isDrivenBy, isRun, type Run, slotOf } from './format/run.ts'
+import { Sweeper } from './driver/sweeper.ts'
+import type { RunHost } from './row/workflow-row.ts'
 
 /** How often a replica reads the pauses, in case it has missed a hint. @limit Internal */
 const QUEUE_POLL_MS = 2_000
@@ -114,7 +114,7 @@ export class Runs implements RunHost {
     // After a failure, runs are queued until a poll has read them.
     await Promise.allSettled(this.#queues.values().map(async ({ pauses }) => await pauses.read()))
     if (!isOnTrial()) return
-    const { checkOpenRuns } = await import('./trial.ts')
+    const { checkOpenRuns } = await import('./check/trial.ts')
     this.trialWarning = await checkOpenRuns(this)
   }
 

@@ -1,6 +1,6 @@
 // Finds code that does not always take the same path. One replay would miss a random branch half of the time.
 import type { Kind } from '../../durable/kind/kind.ts'
-import { dryReplay } from '../../durable/workflow/dry-replay.ts'
+import { dryReplay } from '../../durable/workflow/replay/dry-replay.ts'
 import { withJumpingClock } from './later-dates.ts'
 import { replayCost } from './replays.ts'
 import type { SeenRun } from './seen-runs.ts'

@@ -1,11 +1,11 @@
 // Makes the runs of a test mesh replay after their waits, as they do in production after a long one.
 import { baseNameOf } from '../../durable/kind/run-names.ts'
 import { hasEnded } from '../../durable/kind/run-state.ts'
-import type { LocalCalls, RunRef } from '../../durable/workflow/local-calls.ts'
-import type { Operation, StepOperation } from '../../durable/workflow/operation-types.ts'
-import type { Run } from '../../durable/workflow/run.ts'
-import type { StepCode } from '../../durable/workflow/step.ts'
-import { type HookedDriver, type TestHooks, testHooks } from '../../durable/workflow/test-hooks.ts'
+import type { LocalCalls, RunRef } from '../../durable/workflow/format/local-calls.ts'
+import type { Operation, StepOperation } from '../../durable/workflow/format/operation-types.ts'
+import type { Run } from '../../durable/workflow/format/run.ts'
+import type { StepCode } from '../../durable/workflow/replay/step.ts'
+import { type HookedDriver, type TestHooks, testHooks } from '../../durable/workflow/driver/test-hooks.ts'
 
 /**
  * The replays of one run in a test mesh read this many entries, and a few more for each that it stores. Beyond that it

@@ -3,10 +3,10 @@ import { treePrefix } from '../../durable/kind/run-names.ts'
 import { hasEnded } from '../../durable/kind/run-state.ts'
 import { pathOf } from '../../durable/store/format.ts'
 import { pageName } from '../../durable/store/timer-names.ts'
-import type { LoadTimer } from '../../durable/workflow/journal.ts'
-import type { LocalCalls, RunRef } from '../../durable/workflow/local-calls.ts'
-import type { StartOperation } from '../../durable/workflow/operation-types.ts'
-import type { Run } from '../../durable/workflow/run.ts'
+import type { LoadTimer } from '../../durable/workflow/format/journal.ts'
+import type { LocalCalls, RunRef } from '../../durable/workflow/format/local-calls.ts'
+import type { StartOperation } from '../../durable/workflow/format/operation-types.ts'
+import type { Run } from '../../durable/workflow/format/run.ts'
 
 /** One round of a run. It outlasts a restart and the run's `keepMs`. */
 export interface SeenRun {

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { useQuery } from '../../kit/page/request.ts'
-import type { RunValue } from '../../../durable/workflow/tree-rows.ts'
+import type { RunValue } from '../../../durable/workflow/format/tree-rows.ts'
 import type { ValueQuery } from '../messages.ts'
 
 /** The arguments, result or signal of one row. They are read again when `revision` changes. */

@@ -4,7 +4,7 @@ import { operatorName } from '../../../node/actor/operator-name.ts'
 import { streamRetry, whyNoRetry } from '../../../durable/admin/builtins.ts'
 import { ENTITY_CALL_MS, isAnswer } from '../../../durable/kind/protocol.ts'
 import { newId } from '../../../durable/transaction/turn.ts'
-import { type RetryAnswer, type RetryFlags, showFlags } from '../../../durable/workflow/retry/retry-types.ts'
+import { type RetryAnswer, type RetryFlags, showFlags } from '../../../durable/workflow/format/retry-types.ts'
 import { askReplica, isTooOld } from '../ask-replica.ts'
 import { steerRun } from './ask-runs.ts'
 

@@ -27,7 +27,7 @@ import {
   type RunValue,
   type TreeRow,
   VALUE_LABELS,
-} from '../../../durable/workflow/tree-rows.ts'
+} from '../../../durable/workflow/format/tree-rows.ts'
 import { askReplica, isTooOld, missingRight } from '../ask-replica.ts'
 import type { RunQuery, RunSummary } from '../messages.ts'
 import { entityReplicas } from '../store-faults.ts'

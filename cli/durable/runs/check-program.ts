@@ -10,8 +10,8 @@ import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { hasSignals } from '../../../node/system/platform.ts'
 import { findBootFile } from '../../../nursery/process/child-entry.ts'
-import { CHECK_VARIABLE } from '../../../durable/workflow/trial-channel.ts'
-import type { CheckNews, CheckRequest } from '../../../durable/workflow/trial-process.ts'
+import { CHECK_VARIABLE } from '../../../durable/workflow/check/trial-channel.ts'
+import type { CheckNews, CheckRequest } from '../../../durable/workflow/check/trial-process.ts'
 
 /** Characters that `runs check` quotes of a failed program's output. @limit Internal */
 const QUOTED_OUTPUT_LENGTH = 4_000
@@ -100,7 +100,7 @@ async function findEntry(): Promise<string> {
   // In the bundle this code may be in any chunk, but every module also has a file of its own.
   const boot = extension === '.mjs' ? await findBootFile() : undefined
   const root = boot === undefined ? join(import.meta.dirname, '../../..') : dirname(boot)
-  return join(root, 'durable', 'workflow', `trial-process${extension}`)
+  return join(root, 'durable', 'workflow', 'check', `trial-process${extension}`)
 }
 
 function greenroomVersionOf(file: string): string | undefined {

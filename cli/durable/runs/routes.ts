@@ -10,7 +10,7 @@ import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
 import * as option from '../../../node/input/option-types.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { STARTED_STATUSES } from '../../../durable/kind/run-state.ts'
-import type { RunValue, TreeRow } from '../../../durable/workflow/tree-rows.ts'
+import type { RunValue, TreeRow } from '../../../durable/workflow/format/tree-rows.ts'
 import { whyUnanswered } from '../ask-replica.ts'
 import {
   RUN_PAGE,

@@ -1,8 +1,8 @@
 import type { MeshView } from '../../kit/mesh/mesh-view.ts'
 import type { QueueReport } from '../../../durable/admin/builtins.ts'
 import { STARTED_STATUSES } from '../../../durable/kind/run-state.ts'
-import type { RunCounts, StartedStatus } from '../../../durable/workflow/stored-runs.ts'
-import type { RunValue, TreeRow } from '../../../durable/workflow/tree-rows.ts'
+import type { RunCounts, StartedStatus } from '../../../durable/workflow/read/stored-runs.ts'
+import type { RunValue, TreeRow } from '../../../durable/workflow/format/tree-rows.ts'
 import type { RunQuery, RunSummary } from '../messages.ts'
 import { countRuns, findRuns, readQueue, readRunTree, readRunValues } from './ask-runs.ts'
 

@@ -1,7 +1,7 @@
 // Draws a run's tree as text. It needs no terminal and no mesh.
 import { type Column, drawTable } from '../../kit/output/table.ts'
 import { showMs, showTime, visible } from '../../kit/output/text.ts'
-import { nameOfRow, type TreeRow } from '../../../durable/workflow/tree-rows.ts'
+import { nameOfRow, type TreeRow } from '../../../durable/workflow/format/tree-rows.ts'
 import { showKey } from '../show-stored.ts'
 import type { ValuedRow } from './tree-values.ts'
 

@@ -2,7 +2,7 @@ import { CommandError, describeFailure } from '../../kit/command-error.ts'
 import { visible } from '../../kit/output/text.ts'
 import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
 import { StoreFailed } from '../../../durable/store/store.ts'
-import { runsOfRows, type RunValue, type TreeRow } from '../../../durable/workflow/tree-rows.ts'
+import { runsOfRows, type RunValue, type TreeRow } from '../../../durable/workflow/format/tree-rows.ts'
 import { missingRight, whyUnanswered } from '../ask-replica.ts'
 import type { Sources } from './sources.ts'
 

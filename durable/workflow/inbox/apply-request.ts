@@ -2,10 +2,10 @@
 import { isClockFaked } from '../../../node/scopes/clock.ts'
 import type { Origin, SqlRequest, StartOrder } from '../../kind/run-requests.ts'
 import { nextTicket } from '../../kind/start-order.ts'
-import { cancelAs, signal } from '../requests.ts'
-import type { RunRow } from '../run-row.ts'
-import { begin, passUnlessQueued, refuseStart } from '../starts.ts'
-import type { InboxRequest } from './read-request.ts'
+import { cancelAs, signal } from '../row/requests.ts'
+import type { RunRow } from '../row/run-row.ts'
+import { begin, passUnlessQueued, refuseStart } from '../row/starts.ts'
+import type { InboxRequest } from '../format/read-request.ts'
 
 const POSTPONED_MS = 1_000
 

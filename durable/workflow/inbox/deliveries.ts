@@ -12,9 +12,9 @@ import type { StoredInbox } from '../../store/inbox.ts'
 import type { StoreClock } from '../../store/store-clock.ts'
 import { type StoredTimer, StoreFailed } from '../../store/store.ts'
 import type { Calls } from '../../transaction/calls.ts'
-import { describeRun, type RunRef } from '../local-calls.ts'
-import type { RunHost } from '../workflow-row.ts'
-import { readRequest, ticketOf } from './read-request.ts'
+import { describeRun, type RunRef } from '../format/local-calls.ts'
+import type { RunHost } from '../row/workflow-row.ts'
+import { readRequest, ticketOf } from '../format/read-request.ts'
 
 export interface Delivery {
   readonly request: StoredTimer

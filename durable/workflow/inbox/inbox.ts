@@ -11,7 +11,7 @@ import type { Owners } from '../../timers/owners.ts'
 import type { Work } from '../../timers/work.ts'
 import { Batcher, storeRefusal } from '../../transaction/batches.ts'
 import { Deliveries, type Delivery, type DeliveryOptions } from './deliveries.ts'
-import { ticketOf } from './read-request.ts'
+import { ticketOf } from '../format/read-request.ts'
 
 /** How often a replica looks for requests, with one query for all workflows. @limit Internal */
 const INBOX_POLL_MS = 250

@@ -1,7 +1,7 @@
 import { RuntimeState } from '../../../nursery/runtime/runtime-state.ts'
 import type { StoreSchema } from '../../store/migrations.ts'
 import type { Store } from '../../store/store.ts'
-import type { LocalCalls } from '../local-calls.ts'
+import type { LocalCalls } from '../format/local-calls.ts'
 
 /** What `once` needs of its replica. */
 export interface OnceHost {

@@ -5,7 +5,7 @@ import { QUEUE_PREFIX } from '../../kind/run-names.ts'
 import { storeTask } from '../../store/retry-log.ts'
 import { FIRST_RANK, Line } from './line.ts'
 import type { QueueContext } from './queue-context.ts'
-import { groupsOf, requestOf, type SlotRequest } from './slot-request.ts'
+import { groupsOf, requestOf, type SlotRequest } from '../format/slot-request.ts'
 
 /** The tenants and the queued runs of one workflow that are kept in memory. Others wait in the store. @limit Internal, with MAX_KNOWN_REQUESTS */
 const MAX_LINES = 25_000

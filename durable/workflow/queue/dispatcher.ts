@@ -2,15 +2,15 @@
 import { startTimer, stopTimer } from '../../../node/scopes/clock.ts'
 import type { Member } from '../../../patterns/service/member.ts'
 import { MAX_SLOTS } from '../../kind/workflow-definition.ts'
-import type { RunningRun } from '../run.ts'
+import type { RunningRun } from '../format/run.ts'
 import { Backlog } from './backlog.ts'
 import type { Take } from './hints.ts'
 import { type Holder, Holders } from './holders.ts'
 import type { Line } from './line.ts'
 import type { QueueContext } from './queue-context.ts'
-import type { WindowEntry } from './queue-state.ts'
+import type { WindowEntry } from '../format/queue-state.ts'
 import { Rates, steadyTime } from './rates.ts'
-import type { SlotRequest } from './slot-request.ts'
+import type { SlotRequest } from '../format/slot-request.ts'
 import { Window } from './window.ts'
 
 /** What a dispatcher needs of its replica. */

@@ -2,8 +2,8 @@
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import * as v from '../../../node/input/shapes.ts'
 import type { StartOrder } from '../../kind/run-requests.ts'
-import { isTenantKey } from './placement.ts'
-import type { SlotRequest } from './slot-request.ts'
+import { isTenantKey } from '../format/placement.ts'
+import type { SlotRequest } from '../format/slot-request.ts'
 
 /** Hints in one request. */
 export const MAX_SENT_HINTS = 1_000

@@ -2,7 +2,7 @@
 import { choose } from '../../../patterns/service/balancer.ts'
 import type { Member } from '../../../patterns/service/member.ts'
 import type { Line } from './line.ts'
-import type { SlotRequest } from './slot-request.ts'
+import type { SlotRequest } from '../format/slot-request.ts'
 
 /** A run goes to its key's usual replica, which has its row cached, unless that has this many times the runs of another. */
 const OWNER_LOAD_FACTOR = 1.5

@@ -1,4 +1,4 @@
-import { compareRanks, type Rank, type SlotRequest } from './slot-request.ts'
+import { compareRanks, type Rank, type SlotRequest } from '../format/slot-request.ts'
 
 /** Comes before every request. */
 export const FIRST_RANK: Rank = { priority: Infinity, ticket: 0, key: '' }

@@ -1,8 +1,8 @@
 // Finds out how long the oldest queued run has waited. No index has that time, but a run is never queued before its start.
 import { wallTime } from '../../../node/scopes/clock.ts'
 import type { Kind } from '../../kind/kind.ts'
-import type { RunFinder } from '../run-finder.ts'
-import { queuedAt } from './slot-request.ts'
+import type { RunFinder } from '../format/run-finder.ts'
+import { queuedAt } from '../format/slot-request.ts'
 
 /** The queued runs among which the oldest is looked for, in the order of their starts. @limit Internal */
 const MAX_AGED_RUNS = 1_000

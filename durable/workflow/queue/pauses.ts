@@ -5,11 +5,11 @@ import { InvalidArgument, showActor } from '../../../node/errors/errors.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import type { Member } from '../../../patterns/service/member.ts'
 import type { Receipt } from '../../transaction/call.ts'
-import { refOf } from '../local-calls.ts'
-import { tenantKey } from './placement.ts'
+import { refOf } from '../format/local-calls.ts'
+import { tenantKey } from '../format/placement.ts'
 import type { QueueContext } from './queue-context.ts'
-import { PAUSES_KEY } from './queue-row.ts'
-import type { QueueState, StoredPauses } from './queue-state.ts'
+import { PAUSES_KEY } from '../row/queue-row.ts'
+import type { QueueState, StoredPauses } from '../format/queue-state.ts'
 
 /** How long a pause waits for each replica to confirm it. One that is silent finds it in the store. @limit Internal */
 const CONFIRM_PAUSE_MS = 3_000

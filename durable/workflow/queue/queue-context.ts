@@ -1,8 +1,8 @@
 import type { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import type { Kind } from '../../kind/kind.ts'
 import type { Store } from '../../store/store.ts'
-import type { LocalCalls } from '../local-calls.ts'
-import type { RunFinder } from '../run-finder.ts'
+import type { LocalCalls } from '../format/local-calls.ts'
+import type { RunFinder } from '../format/run-finder.ts'
 import type { QueuePeers } from './queue-peers.ts'
 
 /** What the parts of one workflow's queue share. */

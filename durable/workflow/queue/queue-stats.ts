@@ -3,7 +3,7 @@ import type { QueueFigures } from '../../../telemetry/entity-stats.ts'
 import { type Kind, kinds } from '../../kind/kind.ts'
 import { StoreFailed } from '../../store/store.ts'
 import { MAX_SHOWN_KEYS } from '../../transaction/kind-counts.ts'
-import type { RunFinder } from '../run-finder.ts'
+import type { RunFinder } from '../format/run-finder.ts'
 import { readOldestWait } from './oldest-wait.ts'
 import type { Queue } from './queue.ts'
 

@@ -2,7 +2,7 @@
 // begun. So the rate holds however late a step begins.
 import { isClockFaked, wallTime } from '../../../node/scopes/clock.ts'
 import type { WorkflowTotals } from '../../kind/workflow-types.ts'
-import type { SpentToken } from './queue-state.ts'
+import type { SpentToken } from '../format/queue-state.ts'
 
 /** A step's request reaches its server a moment after the step has begun, and that moment varies. */
 const MARGIN = 1.01

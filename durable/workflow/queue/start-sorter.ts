@@ -5,7 +5,7 @@ import type { StartOrder } from '../../kind/run-requests.ts'
 import { SEND_PREFIX } from '../../store/format.ts'
 import { storeTask } from '../../store/retry-log.ts'
 import type { QueueContext } from './queue-context.ts'
-import type { SlotRequest } from './slot-request.ts'
+import type { SlotRequest } from '../format/slot-request.ts'
 
 /** A queued run waits this long for its caller's previous start, which may have failed. @limit Internal */
 export const START_ORDER_MS = 2_000

@@ -5,8 +5,8 @@ import { fromBytes, pathOf } from '../../store/format.ts'
 import { unpackCall } from '../../store/stored-call.ts'
 import { pageName } from '../../store/timer-names.ts'
 import type { QueueContext } from './queue-context.ts'
-import { WINDOW_KEY } from './queue-row.ts'
-import type { SpentToken, StoredWindow } from './queue-state.ts'
+import { WINDOW_KEY } from '../row/queue-row.ts'
+import type { SpentToken, StoredWindow } from '../format/queue-state.ts'
 import { steadyTime } from './rates.ts'
 
 /** The tail moves to a page at this length, so that a write costs the same at any rate. */

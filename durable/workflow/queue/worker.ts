@@ -2,13 +2,13 @@
 import { warnRarely } from '../../../node/actor/warn-rarely.ts'
 import { hasEnded } from '../../kind/run-state.ts'
 import { StoreFailed } from '../../store/store.ts'
-import { readArguments } from '../journal.ts'
-import { describeRun, refOf, type RunRef } from '../local-calls.ts'
-import { type Run, slotOf, waitsOf } from '../run.ts'
+import { readArguments } from '../format/journal.ts'
+import { describeRun, refOf, type RunRef } from '../format/local-calls.ts'
+import { type Run, slotOf, waitsOf } from '../format/run.ts'
 import type { Report, Take, TokenGrant } from './hints.ts'
-import { type Placement, placementOf, SHARED_PLACEMENT } from './placement.ts'
+import { type Placement, placementOf, SHARED_PLACEMENT } from '../format/placement.ts'
 import type { QueueContext } from './queue-context.ts'
-import { isUncounted, needsToken } from './slot-request.ts'
+import { isUncounted, needsToken } from '../format/slot-request.ts'
 
 interface WorkerHost {
   readonly isStopping: () => boolean

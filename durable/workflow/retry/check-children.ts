@@ -3,12 +3,12 @@ import { kinds } from '../../kind/kind.ts'
 import { showId, treePrefix } from '../../kind/run-names.ts'
 import { hasEnded } from '../../kind/run-state.ts'
 import { pathOf } from '../../store/format.ts'
-import type { StartOperation } from '../operation-types.ts'
-import { retryOf } from '../operations.ts'
+import type { StartOperation } from '../format/operation-types.ts'
+import { retryOf } from '../row/operations.ts'
 import type { RunView } from './draft.ts'
 import { type Plan, planChild } from './plan.ts'
 import { CleanedUp, describeChildRefusal, RetryRefusal } from './refusal.ts'
-import type { ChildRetry, RetryRequest } from './retry-types.ts'
+import type { ChildRetry, RetryRequest } from '../format/retry-types.ts'
 
 /** The time in which a retry checks children, so many at once. A child that it has not reached refuses by itself, which fails its nursery. @limit Internal, with CHECKED_AT_ONCE */
 const CHECK_CHILDREN_MS = 10_000

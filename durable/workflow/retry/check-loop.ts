@@ -2,7 +2,7 @@
 // results go to the wrong items. The journal does not show that, so this finds out whether the loop goes on after an error.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { baseNameOf, firstTryOf, numberOf, operationId, showId } from '../../kind/run-names.ts'
-import { never } from '../effects.ts'
+import { never } from '../replay/effects.ts'
 import type { Draft, RunView } from './draft.ts'
 import { CleanedUp, GO_BACK } from './refusal.ts'
 import { Trace } from './trace.ts'

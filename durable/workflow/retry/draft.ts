@@ -10,8 +10,8 @@ import {
   type OperationEntry,
   readRound,
   type RetryEntry,
-} from '../journal.ts'
-import type { RunRow } from '../run-row.ts'
+} from '../format/journal.ts'
+import type { RunRow } from '../row/run-row.ts'
 
 /** What a plan reads of a run. It needs no transaction on that run's row. */
 export interface RunView extends Pick<RunRow, 'kind' | 'definition' | 'host' | 'now' | 'path' | 'run'> {

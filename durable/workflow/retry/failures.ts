@@ -1,7 +1,7 @@
 // Finds the failures that a retry can take back: those on which no stored work depends.
 import { Cancelled } from '../../../node/errors/errors.ts'
 import { baseNameOf, nurseryIdOf } from '../../kind/run-names.ts'
-import type { OperationEntry } from '../journal.ts'
+import type { OperationEntry } from '../format/journal.ts'
 import type { Draft, RunView } from './draft.ts'
 import { Trace } from './trace.ts'
 

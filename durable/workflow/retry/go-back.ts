@@ -1,7 +1,7 @@
 // Removes the operation that a retry's `from` names, and all that may depend on it.
 import { childNameOf, firstTryOf, joinId, nameOf, nextId, nurseryIdOf, showId } from '../../kind/run-names.ts'
 import type { Definition } from '../../kind/workflow-definition.ts'
-import type { OperationEntry } from '../journal.ts'
+import type { OperationEntry } from '../format/journal.ts'
 import type { Draft } from './draft.ts'
 import { listNames, RetryRefusal } from './refusal.ts'
 import type { Trace } from './trace.ts'

@@ -1,5 +1,5 @@
 import { showId } from '../../kind/run-names.ts'
-import type { OperationEntry } from '../journal.ts'
+import type { OperationEntry } from '../format/journal.ts'
 
 const LISTED_NAMES = 20
 

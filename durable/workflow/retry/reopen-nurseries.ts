@@ -1,9 +1,9 @@
 // Opens the nurseries whose ends a retry has removed. The code starts their unfinished children again, so that `atOnce`
 // holds and a fix can give them other arguments.
 import { cancelId, joinId, nurseryIdOf, startId } from '../../kind/run-names.ts'
-import type { OperationEntry } from '../journal.ts'
-import { newNursery } from '../operations.ts'
-import type { OpenNursery } from '../run.ts'
+import type { OperationEntry } from '../format/journal.ts'
+import { newNursery } from '../row/operations.ts'
+import type { OpenNursery } from '../format/run.ts'
 import type { Draft, RunView } from './draft.ts'
 import type { Trace } from './trace.ts'
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { pathOf } from '../../../durable/store/format.ts'
 import { openStore } from '../../../durable/store/open-store.ts'
-import { tenantKey } from '../../../durable/workflow/queue/placement.ts'
+import { tenantKey } from '../../../durable/workflow/format/placement.ts'
 import { run, sleep, waitForActor } from '../../../index.ts'
 import { checkout, INSTALL_MS } from '../../support/installed.ts'
 import { oldestAndNewest, type Release, releasedBuild, releasesSince } from '../../support/released.ts'

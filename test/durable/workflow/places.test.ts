@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { runInThisContext } from 'node:vm'
 import { expect, test } from 'vitest'
-import type { TreeRow } from '../../../durable/workflow/tree-rows.ts'
+import type { TreeRow } from '../../../durable/workflow/format/tree-rows.ts'
 import { type Flow, waitForActor } from '../../../index.ts'
 import { DAY, declare, hang, serve, until } from './support.ts'
 

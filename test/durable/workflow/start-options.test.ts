@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { kinds } from '../../../durable/kind/kind.ts'
 import { replicaHere } from '../../../durable/replica/replica-state.ts'
-import { refOf } from '../../../durable/workflow/local-calls.ts'
+import { refOf } from '../../../durable/workflow/format/local-calls.ts'
 import {
   Cancelled,
   entity,

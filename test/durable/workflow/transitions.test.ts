@@ -4,9 +4,9 @@ import {
   MESSAGE_NAMES,
   type QueueMessages,
   type RunMessages,
-} from '../../../durable/workflow/messages.ts'
-import { newRun } from '../../../durable/workflow/run.ts'
-import { checkTransition, moveTo } from '../../../durable/workflow/transitions.ts'
+} from '../../../durable/workflow/format/messages.ts'
+import { newRun } from '../../../durable/workflow/format/run.ts'
+import { checkTransition, moveTo } from '../../../durable/workflow/format/transitions.ts'
 
 const running = { status: 'running', driver: { peerId: 'peer', inc: 1 } } as const
 const ending = { endedAt: 5, outcome: Uint8Array.of(1) }

@@ -1,7 +1,7 @@
 // Isolated: a process hides its variables for the rest of its life.
 import { expect, test } from 'vitest'
 import { valueHider } from '../../../deploy/process/hidden-variables.ts'
-import type { RunValue, TreeRow } from '../../../durable/workflow/tree-rows.ts'
+import type { RunValue, TreeRow } from '../../../durable/workflow/format/tree-rows.ts'
 import { type Flow, waitForActor } from '../../../index.ts'
 import { hideValuesWith } from '../../../node/errors/hidden-values.ts'
 import { declare, range, serve, until } from './support.ts'

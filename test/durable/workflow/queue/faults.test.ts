@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { beforeEach, expect, test } from 'vitest'
 import { pathOf } from '../../../../durable/store/format.ts'
-import { tenantKey } from '../../../../durable/workflow/queue/placement.ts'
+import { tenantKey } from '../../../../durable/workflow/format/placement.ts'
 import { currentActor, type Flow, sleep } from '../../../../index.ts'
 import { openTestMesh } from '../../../../testing/index.ts'
 import { eventually } from '../../../support/eventually.ts'

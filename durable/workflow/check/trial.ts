@@ -1,0 +1,67 @@
+// Before a release on trial gets any call, it replays a sample of the open runs. A replay has no effects.
+import { areaLog } from '../../../node/actor/log.ts'
+import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { GreenroomError } from '../../../node/errors/errors.ts'
+import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { dryReplay } from '../replay/dry-replay.ts'
+import type { LoadTimer } from '../format/journal.ts'
+import type { RunFinder } from '../format/run-finder.ts'
+import { sampleOpenRuns } from './trial-sample.ts'
+
+/** The time for the replays of a trial. If it is too short, the release warns and starts. @limit Internal */
+const TRIAL_REPLAY_MS = 10_000
+const NAMED_MISFITS = 3
+
+interface RunSource {
+  readonly finder: RunFinder
+  readonly loadTimer: LoadTimer
+}
+
+/** Returns a warning if the check is incomplete or a wait would begin anew, and logs it. @throws GreenroomError `RUNS_DO_NOT_FIT`, or StoreFailed */
+export async function checkOpenRuns(runs: RunSource): Promise<string | undefined> {
+  if (!runs.finder.canFind) return warn('open runs were not checked, because the store cannot run queries')
+  const { misfits, warnings } = await replaySample(runs)
+  if (misfits.size > 0) throw misfitError(misfits)
+  return warnings.length === 0 ? undefined : warn(warnings.join('; '))
+}
+
+/** `misfits` names one run for each problem. */
+async function replaySample({
+  finder,
+  loadTimer,
+}: RunSource): Promise<{ misfits: Map<string, string>; warnings: string[] }> {
+  const scope = new CancelScope(currentScope())
+  const misfits = new Map<string, string>()
+  const warnings = new Set<string>()
+  const replayAll = async (): Promise<true> => {
+    for (const kind of finder.workflows)
+      for await (const found of sampleOpenRuns((query) => finder.find(kind, query))) {
+        scope.throwIfCancelled()
+        const problem = await dryReplay(loadTimer, kind, found, (text) => warnings.add(`runs of ${kind.name} ${text}`))
+        if (problem !== undefined) misfits.set(problem, `the run ${JSON.stringify(found.key)} of ${kind.name}`)
+      }
+    return true
+  }
+  try {
+    const hasEnded = await waitAtMost(TRIAL_REPLAY_MS, scope.run(replayAll), { scopes: [scope] })
+    if (hasEnded !== true)
+      warnings.add(
+        `only some open runs could be checked in ${TRIAL_REPLAY_MS} ms: 'greenroom runs check' can take longer`,
+      )
+    return { misfits, warnings: [...warnings] }
+  } finally {
+    scope.cancel('the check of open runs is over')
+    scope.close()
+  }
+}
+
+function misfitError(misfits: ReadonlyMap<string, string>): GreenroomError {
+  const lines = misfits.entries().map(([problem, run]) => `${run} would be stuck, because ${problem}`)
+  const override = 'With --ignore-runs, the release starts anyway, and such runs wait for code that fits'
+  return new GreenroomError('RUNS_DO_NOT_FIT', [...lines.take(NAMED_MISFITS), override].join('\n'))
+}
+
+function warn(warning: string): string {
+  areaLog('store').warn(warning)
+  return warning
+}

@@ -1,0 +1,490 @@
+// Runs the function of one run on this replica, without holding the run's key. So a cancel never waits for a step.
+import { setTimeout as delay } from 'node:timers/promises'
+import { areaLog } from '../../../node/actor/log.ts'
+import { warnRarely } from '../../../node/actor/warn-rarely.ts'
+import { Condition } from '../../../node/async/condition.ts'
+import type { Semaphore } from '../../../node/async/semaphore.ts'
+import { Cancelled, describeError } from '../../../node/errors/errors.ts'
+import { withoutHiddenValues } from '../../../node/errors/hidden-values.ts'
+import { CancelScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
+import { decode } from '../../../rpc/codec/codec.ts'
+import type { Kind } from '../../kind/kind.ts'
+import { joinId } from '../../kind/run-names.ts'
+import { type EndedStatus, hasEnded } from '../../kind/run-state.ts'
+import type { Heartbeat } from '../../routing/heartbeat.ts'
+import type { ReplicaId } from '../../routing/replica-id.ts'
+import { newId } from '../../transaction/turn.ts'
+import { showPlace } from '../format/call-site.ts'
+import { cancelOf } from '../format/cancels.ts'
+import { type Effects, never } from '../replay/effects.ts'
+import type { Emissions } from '../replay/emissions.ts'
+import { Execution } from '../replay/flow.ts'
+import { type Ending, Journal } from '../format/journal.ts'
+import { describeRun, type LocalCalls, type RunRef } from '../format/local-calls.ts'
+import type { Advance, Fence, Finish, Operation, StartOperation, StepOperation } from '../format/operation-types.ts'
+import { mayBegin } from '../row/operations.ts'
+import type { Worker } from '../queue/worker.ts'
+import { isDrivenBy, nurseryOf, type Run, type RunningRun, slotOf } from '../format/run.ts'
+import { placeOfFailure } from '../format/show-run.ts'
+import type { StepGroup } from '../replay/step-group.ts'
+import { type HeldStep, type RunnerHost, StepRunner } from './step-runner.ts'
+import type { StepAttempt } from '../replay/step.ts'
+import { isSuspect, type Suspects } from '../format/suspects.ts'
+import type { TestHooks } from './test-hooks.ts'
+
+/** Starts of children that share a commit, and the size of their arguments. */
+const MAX_DEFERRED_STARTS = 256
+const MAX_DEFERRED_BYTES = 4 * 1024 * 1024
+/** Records of calls that one commit deletes. */
+const MAX_SPENT_RECORDS = 5_000
+/** A function that waits for this long outside its operations gets a warning. @limit Internal */
+const QUIET_CODE_MS = 10_000
+const MAX_PROBLEM_LENGTH = 2_000
+/** Shared, because a stack for each would be much of a short run's cost. */
+const DRIVER_ENDED = new Cancelled('its workflow', 'the run has ended, or goes on elsewhere')
+
+/** What the drivers of one replica share. */
+export interface DriverContext {
+  /** The actor's. */
+  readonly scope: CancelScope
+  readonly calls: LocalCalls
+  readonly replica: () => ReplicaId
+  readonly now: () => number
+  readonly heartbeat: Heartbeat
+  readonly suspects: Suspects
+  readonly isDraining: () => boolean
+  readonly workerOf: (kind: Kind) => Worker
+  /** Keeps to `perReplica` also while a step that has lost its slot is still ending. */
+  readonly permitsOf: (kind: Kind) => Semaphore
+  readonly onIdle: (driver: Driver, isIdle: boolean) => void
+  readonly onEnd: (kind: Kind, status: Finish['status']) => void
+  /** Warns if nobody serves a child's workflow. */
+  readonly checkServed: (workflow: string) => void
+  readonly testHooks: TestHooks | undefined
+}
+
+export class Driver implements Effects {
+  readonly ref: RunRef
+  readonly emissions: Emissions
+  /** Set to move the run to its key's usual replica after the current operation. */
+  isMisplaced = false
+  /** Set if it could not even record why it has ended. A new driver would fail in the same way at once. */
+  hasFailed = false
+  /** It commits nothing before this time of `performance.now()`. */
+  nextCommitAt = 0
+  readonly #context: DriverContext
+  readonly #scope: CancelScope
+  readonly #journal: Journal
+  readonly #runnerHost: RunnerHost
+  readonly #changed = new Condition()
+  /** As this replica has last committed it. */
+  #run: Run
+  /** When that commit was sent, by `performance.now()`. */
+  #confirmedAt = -Infinity
+  #fence: Fence
+  /** Starts that the code has gone past. They commit before any other effect, so a crash loses nothing. */
+  #deferred: StartOperation[] = []
+  /** A step that the code has gone past, and its commit while that runs. Every other effect waits for it. */
+  #held: HeldStep | undefined
+  #heldCommit: Promise<void> | undefined
+  #effect: Promise<unknown> | undefined
+  #hasPermit = false
+  #runner: StepRunner | undefined
+  /** The encoded value of `flow.show`, until it is committed. */
+  #shown: Uint8Array | undefined
+  /** Set when the code does not fit the run, or has made a mistake. */
+  #problem: string | undefined
+  /** Set for a suspect. It lets the next one run. */
+  #endTurn: (() => void) | undefined
+  #hasWarned = false
+  /** Since when the code has had no effect under way, by `performance.now()`. */
+  #quietSince = Infinity
+
+  constructor(context: DriverContext, ref: RunRef, run: Run, emissions: Emissions) {
+    this.ref = ref
+    this.emissions = emissions
+    this.#context = context
+    this.#scope = new CancelScope(context.scope)
+    this.#journal = new Journal(context.calls.loadTimer, ref.path)
+    this.#run = run
+    this.#fence = { id: run.id, progress: run.progress }
+    this.#runnerHost = this.#newRunnerHost()
+  }
+
+  /** The attempt that has been running for longest. */
+  get attempt(): StepAttempt | undefined {
+    return this.#runner?.attempts.values().next().value
+  }
+
+  get fence(): Fence {
+    return this.#fence
+  }
+
+  get hasSlot(): boolean {
+    return slotOf(this.#run) !== undefined
+  }
+
+  /** Whether the run was still this replica's at the last commit. */
+  get isAssigned(): boolean {
+    return isDrivenBy(this.#run, this.#context.replica())
+  }
+
+  /** Resolves when the run has ended or cannot go on here, and no step of it is running. */
+  async drive(): Promise<void> {
+    const ended = new Promise((resolve) => this.#scope.onCancel(resolve))
+    void this.#scope.run(async () => {
+      await this.#guard(async () => await this.#load())
+      this.#execute()
+    })
+    await ended
+    await this.#effect
+    // If this fails, the next driver runs the step again, as after a crash.
+    await this.#commitHeld()?.catch(() => {})
+    this.#endTurn?.()
+    this.#releasePermit()
+    this.#scope.close()
+  }
+
+  end(): void {
+    this.#scope.cancel(DRIVER_ENDED)
+  }
+
+  /** Takes a row that this replica has just committed. */
+  noteCommit(run: Run, sentAt: number): void {
+    this.#run = run
+    this.#confirmedAt = sentAt
+    this.#changed.notify()
+    this.interrupt(run)
+  }
+
+  /** Passes a cancel on to the running steps. @param run a row that is not older than {@link attempt} */
+  interrupt(run: Run): void {
+    if (this.attempt === undefined) return
+    if (run.id !== this.#fence.id || !isDrivenBy(run, this.#context.replica())) return this.end()
+    for (const attempt of this.#runner!.attempts) {
+      const cancel = cancelOf(run, attempt.operation.scopes, this.ref.kind.name)
+      if (cancel !== undefined) attempt.cancel(new Cancelled(cancel.by, cancel.why))
+    }
+  }
+
+  /** A dropped function never releases a lock that it holds, so a later one can wait for ever. */
+  warnIfQuiet(): void {
+    if (performance.now() - this.#quietSince < QUIET_CODE_MS) return
+    this.#quietSince = Infinity
+    this.warn(
+      'waits for something that is no operation, where no cancel reaches it: move that into a step. A limiter or lock that several runs share must be inside the step too',
+    )
+  }
+
+  /** Stores the name of a step that takes a while, and what the code has shown meanwhile. @throws StoreFailed */
+  async showLongStep({ summary }: StepAttempt, run: RunningRun): Promise<void> {
+    const shown = this.#shown
+    if (run.longStep !== undefined && shown === undefined) return
+    const isStored = await this.#context.calls.callOnce(this.ref, '$longStep', this.#fence, summary, shown)
+    if (isStored && this.#shown === shown) this.#shown = undefined
+  }
+
+  async perform(operation: Operation, blocks: readonly string[]): Promise<Ending> {
+    return await this.#guard(async () => {
+      await this.#closeStrays(blocks)
+      if (this.#context.testHooks !== undefined) await this.#context.testHooks.beforeOperation(this.ref, operation)
+      if (operation.type === 'start' && (await this.#defer(operation))) return {}
+      const ending = await this.#complete(operation)
+      if (operation.type !== 'nursery' && operation.type !== 'cancel') this.#replayInTest(operation.id)
+      return ending
+    })
+  }
+
+  async runSteps(group: StepGroup, blocks: readonly string[]): Promise<void> {
+    await this.#guard(async () => {
+      await this.#closeStrays(blocks)
+      // A step's effects must follow the starts that the code has made before it.
+      if (this.#deferred.length > 0) await this.#commitWhenAssigned([])
+      this.#runner = new StepRunner(group, this.#runnerHost)
+      await this.#runner.run()
+      this.#runner = undefined
+    })
+  }
+
+  async finish(finish: Finish): Promise<never> {
+    const held = this.#scope.cancelled ? undefined : this.#held
+    if (held !== undefined) this.#held = undefined
+    return await this.#guard(async () => {
+      await this.#closeStrays([])
+      if (held === undefined) await this.#commitWhenAssigned([finish])
+      else await this.#commit([held.operation, finish], held.spentRecords)
+      return this.#stopAtEnd(finish.status)
+    })
+  }
+
+  async restart(args: Uint8Array): Promise<never> {
+    await this.#guard(async () => {
+      const id = newId()
+      await this.#closeStrays([])
+      await this.#commitWhenAssigned([{ type: 'restart', id, args, read: this.#journal.describeRead() }])
+      if (hasEnded(this.#run)) this.#stopAtEnd(this.#run.status)
+      this.#fence = { ...this.#fence, id }
+      await this.#untilAssigned()
+      await this.#catchUp()
+    })
+    this.#execute()
+    return await never()
+  }
+
+  async misfit(problem: string): Promise<never> {
+    this.#problem ??= problem
+    this.#changed.notify()
+    this.#runner?.abort()
+    await this.#effect
+    return await this.#guard(async () => await this.#giveUp(problem))
+  }
+
+  async replay(): Promise<never> {
+    return await this.#guard(async () => this.#stop())
+  }
+
+  show(shown: Uint8Array | undefined): void {
+    this.#shown = shown
+  }
+
+  warn(text: string): void {
+    warnRarely(this.ref.kind, 'store', `${describeRun(this.ref)} ${text}`)
+  }
+
+  #execute(): void {
+    void new Execution(this.ref.kind, this.ref.key, this.#run, this.#journal, this).run()
+  }
+
+  /** In a test mesh, it leaves the run to a new driver after a wait, as if that wait had been long. */
+  #replayInTest(id: string): void {
+    if (this.#problem === undefined && this.#context.testHooks?.replaysAfter(this.ref, this.#run, id)) this.#stop()
+  }
+
+  #newRunnerHost(): RunnerHost {
+    const { now, heartbeat, isDraining, workerOf, testHooks } = this.#context
+    const worker = workerOf(this.ref.kind)
+    return {
+      workflow: this.ref.kind.name,
+      key: this.ref.key,
+      scope: this.#scope,
+      emissions: this.emissions,
+      now,
+      heartbeat,
+      isDraining,
+      run: () => this.#run,
+      untilAssigned: () => this.#untilAssigned(),
+      isConfirmed: () => heartbeat.covers(this.#confirmedAt),
+      confirm: () => this.#confirm(),
+      mayAttempt: (id) => worker.mayAttempt(this.ref.path, this.#run, id),
+      noteAttempt: () => worker.noteAttempt(this.ref.path, this.#run),
+      requeue: () => this.#requeue(),
+      hold: (step) => this.#hold(step),
+      commit: (operations, spentRecords) => this.#commitSteps(operations, [...spentRecords]),
+      wrapStep: testHooks?.wrapStep.bind(testHooks, this),
+      hasOrderMark: () => this.#journal.hasOrderMark,
+      takeEntry: (id) => this.#journal.take(id),
+    }
+  }
+
+  /** Runs an effect. If it fails, the driver ends, and the workflow's code hears nothing. */
+  async #guard<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#scope.cancelled) return await never()
+    const effect = (this.#commitHeld()?.then(work) ?? work())
+      .catch(async (error: unknown) => {
+        if (!this.#scope.cancelled) await this.#giveUp(this.#problem ?? `it cannot go on: ${describeError(error)}`)
+      })
+      .catch((error: unknown) => {
+        this.hasFailed = !this.#scope.cancelled
+        if (this.hasFailed)
+          areaLog('store').warn(`${describeRun(this.ref)} is left to its next check: ${describeError(error)}`)
+        this.end()
+      })
+    this.#effect = effect
+    this.#quietSince = Infinity
+    const value = await effect
+    if (this.#effect === effect) this.#quietSince = performance.now()
+    return this.#scope.cancelled ? await never() : (value as T)
+  }
+
+  async #load(): Promise<void> {
+    await this.#untilAssigned()
+    if (isSuspect(this.#run)) await this.#takeTurn()
+    await this.#catchUp()
+  }
+
+  /** Waits until no other suspect runs here, and stores that this one does. A cancelled run need not wait. */
+  async #takeTurn(): Promise<void> {
+    const line = new CancelScope(this.#scope)
+    void this.#changed.until(() => this.#run.cancel !== undefined).then(() => line.cancel())
+    try {
+      this.#endTurn = await this.#context.suspects.takeTurn(this.#run, line)
+    } catch {
+      // Only a cancel ends the wait: the driver's or the run's.
+      this.#scope.throwIfCancelled()
+    } finally {
+      line.close()
+    }
+    await this.#confirm()
+  }
+
+  /** Asks the store whether the run is still this replica's, and stops if it is not. */
+  async #confirm(): Promise<void> {
+    const { calls, heartbeat } = this.#context
+    await calls.retrying(this.#scope, async () => await untilCancelled(this.#scope, heartbeat.ensure()))
+    const isOwn = await calls.call(this.ref, '$confirm', this.#fence)
+    if (!isOwn) this.#stop()
+  }
+
+  async #requeue(): Promise<void> {
+    const isOwn = await this.#context.calls.call(this.ref, '$requeue', this.#fence)
+    if (!isOwn) this.#stop()
+    // A suspect must wait for its turn again.
+    if (isSuspect(this.#run)) this.#stop()
+  }
+
+  /** Keeps a step's success for a turn of the event loop, so that it can share a commit with the run's end. */
+  #hold(step: HeldStep): boolean {
+    if (this.#run.nurseries.length > 0 || this.#scope.cancelled || step.spentRecords.length > MAX_SPENT_RECORDS)
+      return false
+    this.#held = step
+    setImmediate(() => {
+      if (this.#held === step) void this.#guard(async () => {})
+    })
+    return true
+  }
+
+  /** Commits the held step by itself, or waits for that. */
+  #commitHeld(): Promise<void> | undefined {
+    const held = this.#held
+    if (held === undefined) return this.#heldCommit
+    this.#held = undefined
+    this.#heldCommit = this.#commitSteps([held.operation], [...held.spentRecords]).then(() => {
+      this.#journal.take(held.operation.id)
+      this.#heldCommit = undefined
+    })
+    return this.#heldCommit
+  }
+
+  /** Repeats an operation, with the run's waits in between, until the journal has its end. */
+  async #complete(operation: Operation): Promise<Ending> {
+    for (;;) {
+      await this.#commitWhenAssigned([operation])
+      await this.#catchUp()
+      const entry = this.#journal.take(operation.id)
+      if (entry !== undefined) return entry
+    }
+  }
+
+  async #commitSteps(operations: readonly StepOperation[], spentRecords: string[]): Promise<void> {
+    await this.#commit(operations, spentRecords.splice(0, MAX_SPENT_RECORDS))
+    while (spentRecords.length > 0 && this.isAssigned) await this.#commit([], spentRecords.splice(0, MAX_SPENT_RECORDS))
+    await this.#catchUp()
+  }
+
+  /** Keeps a child's start for the next commit. Returns false if the start may have to wait or to throw. */
+  async #defer(operation: StartOperation): Promise<boolean> {
+    this.#context.checkServed(operation.workflow)
+    const bytes = this.#deferred.reduce((sum, start) => sum + start.bytes, 0)
+    if (this.#deferred.length >= MAX_DEFERRED_STARTS || bytes > MAX_DEFERRED_BYTES) await this.#commitWhenAssigned([])
+    const { open, atOnce } = nurseryOf(this.#run, operation.nursery)!
+    if (open + this.#deferred.length >= atOnce || !mayBegin(this.#run, operation)) return false
+    this.#deferred.push({ ...operation, isDeferred: true })
+    return true
+  }
+
+  async #commitWhenAssigned(last: Advance['operations']): Promise<void> {
+    await this.#untilAssigned()
+    await this.#commit(last)
+  }
+
+  /** Cancels and awaits the children of nurseries that the code is not in, as after it has been changed. */
+  async #closeStrays(blocks: readonly string[]): Promise<void> {
+    const strays = this.#run.nurseries.filter(({ id }) => !blocks.includes(id))
+    for (const { id } of strays.toReversed())
+      await this.#complete({ type: 'join', id: joinId(id), scopes: [], nursery: id, hasFailed: true })
+  }
+
+  async #commit(last: Advance['operations'], spentRecords: readonly string[] = []): Promise<void> {
+    const { calls, scope, isDraining } = this.#context
+    const gapMs = this.nextCommitAt - performance.now()
+    if (gapMs > 0) await delay(gapMs)
+    const operations = [...this.#deferred, ...last]
+    const isLeaving = this.isMisplaced || isDraining() || scope.cancelled
+    const shown = this.#shown
+    const advance = { operations, isBusy: this.#runner?.isBusy === true, isLeaving, spentRecords, shown }
+    const hasPassed = await calls.call(this.ref, '$advance', this.#fence, advance)
+    if (!hasPassed) this.#stop()
+    this.#deferred = []
+    if (this.#shown === shown) this.#shown = undefined
+    this.isMisplaced = false
+    this.#fence = { id: this.#fence.id, progress: this.#fence.progress + 1 }
+    this.#endTurn?.()
+    if (this.#run.status === 'stuck') this.#warnOfStuck(this.#run.problem)
+  }
+
+  #warnOfStuck(problem: string): void {
+    if (!this.#hasWarned) areaLog('store').warn(`${describeRun(this.ref)} is stuck, because ${problem}`)
+    this.#hasWarned = true
+  }
+
+  async #catchUp(): Promise<void> {
+    await this.#context.calls.retrying(this.#scope, async () => await this.#journal.catchUp(this.#run))
+  }
+
+  /**
+   * Waits until the run is this replica's and has a permit. Meanwhile its function stays in memory for a while, which spares
+   * a replay if it goes on here soon.
+   */
+  async #untilAssigned(): Promise<void> {
+    const { onIdle, permitsOf, heartbeat } = this.#context
+    while (!this.isAssigned || !this.#hasPermit) {
+      if (!this.isAssigned) {
+        this.#releasePermit()
+        onIdle(this, true)
+        await untilCancelled(
+          this.#scope,
+          this.#changed.until(() => this.isAssigned || this.#problem !== undefined),
+        )
+        onIdle(this, false)
+        if (this.#problem !== undefined) await this.#giveUp(this.#problem)
+        if (this.#run.wait?.type === 'step') this.#replayInTest(this.#run.wait.id)
+      }
+      heartbeat.start()
+      await permitsOf(this.ref.kind).acquire(this.#scope)
+      this.#hasPermit = true
+    }
+    const { id, progress } = this.#run
+    if (id !== this.#fence.id || progress !== this.#fence.progress) this.#stop()
+    this.#scope.throwIfCancelled()
+  }
+
+  #releasePermit(): void {
+    if (this.#hasPermit) this.#context.permitsOf(this.ref.kind).release()
+    this.#hasPermit = false
+  }
+
+  async #giveUp(problem: string): Promise<never> {
+    const text = withoutHiddenValues(problem).slice(0, MAX_PROBLEM_LENGTH).toWellFormed()
+    const isStuck = await this.#context.calls.call(this.ref, '$misfit', this.#fence, text)
+    if (isStuck) this.#warnOfStuck(text)
+    return this.#stop()
+  }
+
+  /** Counts the end, and logs the error of a topmost run, for which nobody may be waiting. A child's goes to its parent. */
+  #stopAtEnd(status: EndedStatus): never {
+    const run = this.#run
+    this.#context.onEnd(this.ref.kind, run.status === 'failed' ? 'failed' : status)
+    if (run.status === 'failed' && run.parent === undefined) {
+      const { error } = decode(run.outcome) as { error: unknown }
+      areaLog('store').warn(
+        `${describeRun(this.ref)} has failed: ${describeError(error)}${showPlace(placeOfFailure(run))}`,
+      )
+    }
+    return this.#stop()
+  }
+
+  #stop(): never {
+    this.end()
+    throw this.#scope.reason!
+  }
+}

@@ -1,0 +1,242 @@
+// The driver's side of a group of steps: it runs their attempts, and commits each result when it is there.
+import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { startTimer } from '../../../node/scopes/clock.ts'
+import { MAX_TIMEOUT_MS } from '../../../node/scopes/timeouts.ts'
+import { decode } from '../../../rpc/codec/codec.ts'
+import { type OperationEntry, withExtras } from '../format/journal.ts'
+import type { StepOperation, StepResult } from '../format/operation-types.ts'
+import { mayBegin } from '../row/operations.ts'
+import { type Run, waitsOf } from '../format/run.ts'
+import { hasFailed, type Member, type StepGroup } from '../replay/step-group.ts'
+import { StepAttempt, type StepCode, type StepContext } from '../replay/step.ts'
+
+/** The steps of one run that run at once. The others wait for their turn. @limit Workflows */
+const MAX_STEPS_AT_ONCE = 100
+/** No further step begins while so many of a run's are running or wait for a retry, because its row lists those. @limit Internal */
+const MAX_OPEN_STEPS = 500
+/** A commit ends with the result that passes this size. */
+const MAX_COMMIT_BYTES = 4 * 1024 * 1024
+/** A larger result is committed at once, because a held one may be decoded twice. */
+const MAX_HELD_BYTES = 1_000
+
+export interface HeldStep {
+  readonly operation: StepOperation
+  readonly spentRecords: readonly string[]
+}
+
+/** What a group needs of its driver. Each promise rejects if the run cannot go on here. */
+export interface RunnerHost extends Omit<StepContext, 'run' | 'group'> {
+  /** As this replica has last committed it. */
+  readonly run: () => Run
+  readonly isDraining: () => boolean
+  readonly untilAssigned: () => Promise<void>
+  /** Whether the store has lately confirmed that the run is this replica's. */
+  readonly isConfirmed: () => boolean
+  readonly confirm: () => Promise<void>
+  /** Whether the workflow's limits and pauses let a step begin now. */
+  readonly mayAttempt: (id: string) => boolean
+  readonly noteAttempt: () => void
+  readonly requeue: () => Promise<void>
+  /** Returns true if the driver will commit a step's success, and the code may go on meanwhile. */
+  readonly hold: (step: HeldStep) => boolean
+  /** Commits, and reads what is new in the journal. @param spentRecords those of the calls of steps that have succeeded */
+  readonly commit: (operations: readonly StepOperation[], spentRecords: readonly string[]) => Promise<void>
+  /** Set in a test mesh. */
+  readonly wrapStep: ((operation: StepOperation, code: StepCode) => StepCode) | undefined
+  readonly hasOrderMark: () => boolean
+  readonly takeEntry: (id: string) => OperationEntry | undefined
+}
+
+/** What to commit for a step. Without a result, the row refuses it, or makes the run wait for its retry. */
+interface Report {
+  readonly member: Member
+  readonly result?: StepResult
+  readonly spentRecords?: readonly string[]
+}
+
+export class StepRunner {
+  /** The oldest first. */
+  readonly attempts = new Set<StepAttempt>()
+  readonly #group: StepGroup
+  readonly #host: RunnerHost
+  /** The number of members that it has looked at. */
+  #taken = 0
+  /** Those of them that need an attempt, now or later. */
+  #waiting: Member[] = []
+  readonly #reports: Report[] = []
+  /** Set if the run must go back to its queue, once the running attempts have ended. */
+  #isLimited = false
+  #hasHeld = false
+  #fault: { readonly error: unknown } | undefined
+
+  constructor(group: StepGroup, host: RunnerHost) {
+    this.#group = group
+    this.#host = host
+  }
+
+  /** Whether the run must stay here, because an attempt is running or has not been committed. */
+  get isBusy(): boolean {
+    return this.attempts.size + this.#reports.length > 0
+  }
+
+  /** Settles only when no attempt is running. */
+  async run(): Promise<void> {
+    try {
+      while (this.isBusy || this.#wantsAttempts()) {
+        if (this.#wantsAttempts()) await this.#beginAttempts()
+        if (this.#reports.length === 0 && this.attempts.size > 0) await this.#untilNews()
+        if (this.#fault !== undefined) throw this.#fault.error
+        if (this.#reports.length > 0) await this.#commitReports()
+        // A step that joins now must wait for the commit of a held one, and so gets another runner.
+        if (this.#hasHeld) return
+      }
+    } catch (error) {
+      this.abort()
+      await this.#group.changed.until(() => this.attempts.size === 0)
+      throw error
+    }
+  }
+
+  abort(): void {
+    for (const attempt of this.attempts) attempt.abort()
+  }
+
+  /** A draining replica lets its attempts end, and the last commit then moves the run. */
+  #wantsAttempts(): boolean {
+    const { scope, isDraining } = this.#host
+    if (scope.cancelled || this.#group.isAbandoned) return false
+    if ((isDraining() || this.#isLimited) && this.isBusy) return false
+    return this.#waiting.length > 0 || this.#taken < this.#group.members.length
+  }
+
+  /** Begins the attempts that are due. If nothing is left to do now, the run waits for the first retry. */
+  async #beginAttempts(): Promise<void> {
+    const host = this.#host
+    await host.untilAssigned()
+    this.#isLimited = false
+    // An attempt may block the event loop, so each one needs the check.
+    for (const member of this.#takeDue()) {
+      while (!host.isConfirmed()) await host.confirm()
+      if (this.#group.isAbandoned || host.scope.cancelled) return
+      this.#begin(member)
+    }
+    if (this.isBusy || this.#waiting.length === 0) return
+    if (this.#isLimited) await host.requeue()
+    else this.#reports.push({ member: this.#waiting.shift()! })
+  }
+
+  #begin(member: Member): void {
+    const host = this.#host
+    if (!mayBegin(host.run(), member.operation)) this.#reports.push({ member })
+    else if (host.mayAttempt(member.operation.id)) {
+      void this.#attempt(member)
+      host.noteAttempt()
+    } else {
+      this.#isLimited = true
+      this.#waiting.push(member)
+    }
+  }
+
+  /** Removes the steps that can begin or must be refused, and leaves the others in the order of their retries. */
+  #takeDue(): Member[] {
+    const { members } = this.#group
+    const busy = this.attempts.size + this.#reports.length
+    while (this.#taken < members.length && busy + this.#waiting.length < MAX_OPEN_STEPS) {
+      const member = members[this.#taken++]!
+      if (member.ending === undefined) this.#waiting.push(member)
+    }
+    const delayOf = this.#delays()
+    this.#waiting = this.#waiting.toSorted((a, b) => delayOf(a) - delayOf(b))
+    const due = this.#waiting.filter((member) => delayOf(member) === 0).length
+    return this.#waiting.splice(0, Math.min(due, MAX_STEPS_AT_ONCE - busy))
+  }
+
+  /** Returns a function that gives the milliseconds until a step's next attempt. */
+  #delays(): (member: Member) => number {
+    const run = this.#host.run()
+    const now = this.#host.now()
+    const times = new Map(waitsOf(run).map(({ type, id, until }) => [id, type === 'step' ? until : now]))
+    return ({ operation }) => {
+      const ms = (times.get(operation.id) ?? now) - now
+      return ms > 0 && mayBegin(run, operation) ? ms : 0
+    }
+  }
+
+  async #attempt(member: Member): Promise<void> {
+    const { operation } = member
+    const code = this.#host.wrapStep?.(operation, member.code) ?? member.code
+    const attempt = new StepAttempt(operation, code, { ...this.#host, run: this.#host.run(), group: this.#group })
+    this.attempts.add(attempt)
+    try {
+      const result = await (code.context?.run(() => attempt.run()) ?? attempt.run())
+      // An operator can still retry a step that has failed.
+      const hasSucceeded = result !== undefined && 'entry' in result && !result.hasFailed
+      if (result !== undefined)
+        this.#reports.push({ member, result, spentRecords: hasSucceeded ? attempt.calls.records : [] })
+    } catch (error) {
+      this.#fault = { error }
+    }
+    this.attempts.delete(attempt)
+    this.#group.changed.notify()
+  }
+
+  /** Waits until an attempt has ended, or another can begin. */
+  async #untilNews(): Promise<void> {
+    const { changed, members } = this.#group
+    const running = this.attempts.size
+    const hasRoom = (): boolean => running < MAX_STEPS_AT_ONCE && this.#wantsAttempts()
+    const hasJoiner = (): boolean => this.#taken < members.length && running + this.#waiting.length < MAX_OPEN_STEPS
+    const news = changed.until(() => this.attempts.size !== running || (hasJoiner() && hasRoom()))
+    const [next] = this.#waiting
+    if (next === undefined || !hasRoom()) return await news
+    await waitAtMost(Math.min(MAX_TIMEOUT_MS, this.#delays()(next)), news, { timer: startTimer })
+  }
+
+  async #commitReports(): Promise<void> {
+    const reports = this.#reports.splice(0, countForCommit(this.#reports))
+    const isInGroup = this.#group.members.length > 1
+    const operations: StepOperation[] = reports.map(({ member, result }) => ({
+      ...member.operation,
+      result,
+      isInGroup,
+    }))
+    if (!this.#host.hasOrderMark()) {
+      if (this.#needsOrderMark(reports)) operations[0] = { ...operations[0]!, addsOrderMark: true }
+      else if (!isInGroup && !this.#group.followsBranches && this.#hold(reports[0]!, operations[0]!)) return
+    }
+    await this.#host.commit(
+      operations,
+      reports.flatMap(({ spentRecords = [] }) => spentRecords),
+    )
+    for (const { member } of reports) {
+      member.ending = this.#host.takeEntry(member.operation.id)
+      if (member.ending === undefined) this.#waiting.push(member)
+    }
+  }
+
+  /** Whether release 0.6.0 would go on differently after this group. */
+  #needsOrderMark(reports: readonly Report[]): boolean {
+    const { members, isRace, holdsShield } = this.#group
+    const isFailure = ({ member, result }: Report): boolean =>
+      result === undefined ? !mayBegin(this.#host.run(), member.operation) : 'entry' in result && result.hasFailed
+    return holdsShield || (members.length > 1 && (isRace || reports.some(isFailure) || members.some(hasFailed)))
+  }
+
+  /** Gives the code a success before its commit, decoded as in a replay. Returns false if it must be committed first. */
+  #hold({ member, result, spentRecords = [] }: Report, operation: StepOperation): boolean {
+    if (result === undefined || !('entry' in result) || result.hasFailed) return false
+    if (result.entry.length > MAX_HELD_BYTES || !this.#host.hold({ operation, spentRecords })) return false
+    member.ending = withExtras(decode(result.entry) as OperationEntry)
+    this.#hasHeld = true
+    return true
+  }
+}
+
+function countForCommit(reports: readonly Report[]): number {
+  let bytes = 0
+  for (const [at, { result }] of reports.entries()) {
+    if (result !== undefined && 'entry' in result) bytes += result.entry.length
+    if (bytes > MAX_COMMIT_BYTES) return at + 1
+  }
+  return reports.length
+}

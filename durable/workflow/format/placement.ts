@@ -1,0 +1,49 @@
+// Finds a run's tenant and priority from its arguments.
+import { hash } from 'node:crypto'
+import { InvalidArgument } from '../../../node/errors/errors.ts'
+import { showGiven } from '../../../node/input/read-options.ts'
+import type { Kind } from '../../kind/kind.ts'
+import { QUEUE_PREFIX } from '../../kind/run-names.ts'
+import type { Run } from './run.ts'
+
+export interface Placement {
+  readonly tenant: string
+  readonly priority: number
+}
+
+/** That of all runs of a workflow without `by` and `priority`. */
+export const SHARED_PLACEMENT: Placement = { tenant: tenantKey(''), priority: 0 }
+
+/** It is a hash, so that it keeps no name after an erase. */
+export function tenantKey(tenant: string): string {
+  return QUEUE_PREFIX + hash('sha256', tenant, 'base64url').slice(0, 22)
+}
+
+export function isTenantKey(key: string): boolean {
+  return key.startsWith(QUEUE_PREFIX) && key.length === SHARED_PLACEMENT.tenant.length
+}
+
+/** @throws InvalidArgument, or what `by` or `priority` throws */
+export function placementOf({ name, workflow }: Kind, args: readonly unknown[]): Placement {
+  const { limits } = workflow!
+  const tenant: unknown = limits?.by === undefined ? '' : limits.by(...args)
+  if (typeof tenant !== 'string' && typeof tenant !== 'number')
+    throw new InvalidArgument(`limits.by of '${name}' must return a string or a number, got ${showGiven(tenant)}`)
+  const priority = limits?.priority?.(...args) ?? 0
+  if (!Number.isFinite(priority))
+    throw new InvalidArgument(`limits.priority of '${name}' must return a finite number, got ${showGiven(priority)}`)
+  return { tenant: tenant === '' ? SHARED_PLACEMENT.tenant : tenantKey(String(tenant)), priority }
+}
+
+/** Stores a placement that this code has computed. */
+export function place(run: Run, { workflow }: Kind, { tenant, priority }: Placement): void {
+  const { placementCode } = workflow!
+  run.tenant = tenant
+  if (priority !== (run.priority ?? 0)) run.priority = priority
+  if (placementCode !== run.placedBy) run.placedBy = placementCode
+}
+
+/** Whether this code has computed a run's placement. */
+export function isPlaced({ tenant, placedBy }: Run, { workflow }: Kind): boolean {
+  return placedBy === workflow!.placementCode && (placedBy !== undefined || tenant === SHARED_PLACEMENT.tenant)
+}

@@ -1,0 +1,270 @@
+// Runs a workflow's function once, and gives it its `flow`.
+import { describeError } from '../../../node/errors/errors.ts'
+import { isAnyCancellationError } from '../../../node/scopes/cancellation-errors.ts'
+import { checkBody } from '../../../node/scopes/timeouts.ts'
+import type { Flow, FlowNursery, FlowNurseryOptions, ReceiveOptions } from '../../kind/flow-types.ts'
+import type { Kind } from '../../kind/kind.ts'
+import { checkName, joinId, retriedId } from '../../kind/run-names.ts'
+import { describeUnknownSignal } from '../../kind/workflow-definition.ts'
+import { looksLikeTimestamp } from '../../transaction/due-time.ts'
+import { Branches, type Surroundings } from './branches.ts'
+import { currentSite, showCallSite } from '../format/call-site.ts'
+import { type Effects, valueOf } from './effects.ts'
+import { ErrorPlaces } from '../format/error-places.ts'
+import { encodeShown, readNurseryOptions, readReceiveOptions, readSignalNames, readWhen } from '../format/flow-arguments.ts'
+import { logForUsers } from '../format/for-users.ts'
+import { encodeValue, type Ending, type Journal } from '../format/journal.ts'
+import { NurseryBlock } from './nursery-block.ts'
+import { OperationNames } from '../format/operation-names.ts'
+import type { Finish } from '../format/operation-types.ts'
+import { PromiseWatch, unwatched } from './promise-watch.ts'
+import { Replay } from './replay.ts'
+import { type Outcome, type Run, RUN_SCOPE } from '../format/run.ts'
+import { Sequencer } from './sequencer.ts'
+import { checkWhole, toSend } from '../format/to-send.ts'
+import { readStep } from './step.ts'
+
+const WHOLE_RUN: Surroundings = { blocks: [], scopes: [RUN_SCOPE] }
+
+type Block = (nursery: FlowNursery) => unknown
+
+export class Execution {
+  readonly #kind: Kind
+  readonly #key: string
+  readonly #user: string | undefined
+  readonly #journal: Journal
+  readonly #replay: Replay
+  readonly #effects: Effects
+  readonly #sequencer: Sequencer
+  readonly #places: ErrorPlaces
+  readonly #branches = new Branches(() => this.#warnOfOtherScope())
+  readonly #watch: PromiseWatch = new PromiseWatch(() => this.#sequencer.refuseLateRace())
+  readonly #names: OperationNames
+  /** The encoded arguments of `flow.restart`. */
+  #nextArguments: Uint8Array | undefined
+  #hasWarned = false
+
+  constructor(kind: Kind, key: string, run: Run, journal: Journal, effects: Effects) {
+    this.#kind = kind
+    this.#key = key
+    this.#user = run.user
+    this.#journal = journal
+    this.#replay = new Replay(kind.workflow!, journal, run)
+    this.#names = new OperationNames(kind.workflow!, journal, run)
+    this.#effects = effects
+    this.#places = new ErrorPlaces(journal)
+    this.#sequencer = new Sequencer(run, this.#replay, effects, this.#watch)
+  }
+
+  /** It never settles. The effects learn how it ends. */
+  async run(): Promise<never> {
+    const call = (): unknown => this.#kind.workflow!.fn(this.#flow(), ...this.#journal.args)
+    // Branches can outlast the function, so they need its scope until they are closed.
+    const outcome = await this.#branches.run(WHOLE_RUN, async () => {
+      const returned = await outcomeOf(
+        new Promise((resolve) => {
+          this.#watch.start()
+          resolve(call())
+        }),
+      )
+      this.#effects.observer?.noteEnded(returned)
+      await this.#watch.outside(() => this.#sequencer.close('error' in returned))
+      return returned
+    })
+    const problem = this.#refuseEnd(outcome)
+    if (problem !== undefined) return await this.#effects.misfit(problem)
+    if ('value' in outcome && this.#nextArguments !== undefined) return await this.#effects.restart(this.#nextArguments)
+    return await this.#effects.finish(this.#finishOf(outcome))
+  }
+
+  /** Its methods need no `this`, so a function may take them apart. */
+  #flow(): Flow {
+    const begin = <T>(operation: () => Promise<T>): Promise<T> =>
+      this.#watch.adopt(unwatched(() => this.#places.trace(operation)))
+    const flow = {
+      key: this.#key,
+      user: this.#user,
+      step: (name: string, fn: unknown, retry: unknown) =>
+        this.#effects.observer?.replaceStep?.(name) ?? begin(() => this.#step(name, fn, retry)),
+      sleep: (name: string, when: unknown) => begin(() => this.#sleep(name, when)),
+      receive: (names: unknown, options = {}) => begin(() => this.#receive(names, options)),
+      nursery: (name: string, body: Block, options = {}) =>
+        begin(() => this.#nursery(name, body, options).then(valueOf)),
+      call: (...args: Parameters<FlowNursery['start']>) => begin(() => this.#call(...args)),
+      shield: (body: () => unknown) => this.#watch.adopt(this.#shield(body)),
+      restart: (...args: unknown[]) => this.#restart(args),
+      show: (value: unknown) => this.#effects.show(encodeShown(toSend(value, 'user'))),
+      now: () => this.#sequencer.readTime(),
+    }
+    return flow as Flow
+  }
+
+  async #step(name: string, fn: unknown, retry: unknown): Promise<unknown> {
+    checkName(name, "a step's name")
+    const code = readStep(name, fn, retry, this.#places.site)
+    const around = this.#around()
+    const id = this.#names.nextId(name)
+    const undone = this.#journal.undone.get(id)
+    const operation = {
+      type: 'step',
+      id,
+      scopes: around.scopes,
+      keyId: undone === undefined ? id : `${id}~${undone}`,
+    } as const
+    let ending = await this.#sequencer.step(operation, code, around)
+    for (let retries = 1; ending.isRetried === true; retries++) {
+      const held = this.#sequencer.holdRetry(ending.id!)
+      if (held !== undefined) await held
+      ending = await this.#sequencer.step({ ...operation, id: retriedId(id, retries) }, code, around)
+    }
+    if (ending.place !== undefined) this.#places.note(ending.error, ending.place)
+    return valueOf(ending)
+  }
+
+  async #sleep(name: string, given: unknown): Promise<void> {
+    checkName(name, "a sleep's name")
+    const when = readWhen(given)
+    if (looksLikeTimestamp(when, this.#sequencer.time))
+      this.#effects.warn(
+        `sleeps for decades in '${name}', whose milliseconds look like a timestamp: pass new Date(time)`,
+      )
+    const around = this.#around()
+    valueOf(
+      await this.#sequencer.alone({ type: 'sleep', id: this.#names.nextId(name), scopes: around.scopes, when }, around),
+    )
+  }
+
+  /** A list is stored under its first name, so that a release can add further ones. */
+  async #receive(given: unknown, options: ReceiveOptions): Promise<unknown> {
+    const names = readSignalNames(given)
+    const limits = readReceiveOptions(options)
+    const unknown = names.map((name) => describeUnknownSignal(this.#kind, name)).find(Boolean)
+    if (unknown !== undefined) return await this.#sequencer.misfit(unknown)
+    const around = this.#around()
+    const accepted = this.#names.ofSignals(names)
+    const awaited = [...accepted.keys()]
+    const choice = awaited.length > 1 && { names: awaited, oldest: this.#journal.oldestSignal(awaited) }
+    const operation = {
+      type: 'receive',
+      id: this.#names.nextId(names[0]!),
+      scopes: around.scopes,
+      ...limits,
+      ...choice,
+    } as const
+    const ending = await this.#sequencer.alone(operation, around)
+    if (ending.signal !== undefined && !accepted.has(ending.signal))
+      return await this.#sequencer.misfit(`'${operation.id}' has received '${ending.signal}': keep that in its list`)
+    const value = valueOf(ending)
+    return Array.isArray(given) && ending.isAdded !== true
+      ? { name: accepted.get(ending.signal ?? names[0]!), value }
+      : value
+  }
+
+  async #nursery(name: string, body: Block, given: FlowNurseryOptions): Promise<Ending> {
+    checkName(name, "a nursery's name")
+    checkBody('flow.nursery', body)
+    const settings = readNurseryOptions(given)
+    const sequencer = this.#sequencer
+    const around = this.#around()
+    const { scopes } = around
+    const id = this.#names.nextId(name)
+    const opened = await sequencer.alone({ type: 'nursery', id, scopes, ...settings }, around)
+    if ('error' in opened || opened.isAdded === true) return opened
+
+    const inside = { blocks: [...around.blocks, id], scopes: [...scopes, id] }
+    const block = new NurseryBlock({ workflow: this.#kind.name, key: this.#key, id, scopes: inside.scopes }, settings, {
+      sequencer,
+      around: () => this.#around(),
+      ended: () => this.#journal.childrenOf(id),
+      storedName: (child) => this.#names.ofChild(name, child),
+      hasEnded: (operation) => this.#replay.hasEnded(operation),
+      undone: this.#journal.undone,
+    })
+    sequencer.blocks = inside.blocks
+    // Branches can outlast a block that throws, so they need its scope until the join.
+    const joined = await this.#branches.run(inside, async () => {
+      const runBody = async (): Promise<unknown> => await body(handleOf(block))
+      const outcome = await outcomeOf(runBody())
+      this.#effects.observer?.noteBlockEnded(outcome)
+      await sequencer.untilQuiet()
+      const hasFailed = block.close(outcome)
+      return await sequencer.alone({ type: 'join', id: joinId(id), scopes, nursery: id, hasFailed }, inside)
+    })
+    sequencer.blocks = around.blocks
+    return { value: block.conclude(joined, this.#journal.takeChildren(id)) }
+  }
+
+  async #call(...[name, workflow, ...args]: Parameters<FlowNursery['start']>): Promise<unknown> {
+    const ending = await this.#nursery(name, (nursery) => nursery.start(name, workflow, ...args), {})
+    return ending.isAdded === true ? ending.value : (valueOf(ending) as Record<string, unknown>)[name]
+  }
+
+  async #shield(body: () => unknown): Promise<unknown> {
+    checkBody('flow.shield', body)
+    const around = this.#around()
+    return await this.#sequencer.shield(() => this.#branches.run({ blocks: around.blocks, scopes: [] }, body), around)
+  }
+
+  /** The restart itself follows when the function has returned, so its `finally` blocks run. */
+  #restart(args: readonly unknown[]): Promise<void> {
+    checkWhole(args, 'the arguments of flow.restart')
+    this.#nextArguments = encodeValue(toSend(args, 'run'), 'the arguments of flow.restart')
+    this.#sequencer.isRestarting = true
+    return Promise.resolve()
+  }
+
+  #around(): Surroundings {
+    return this.#branches.current() ?? WHOLE_RUN
+  }
+
+  #warnOfOtherScope(): void {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    const place = showCallSite(currentSite())
+    this.#effects.warn(
+      `has an operation${place} inside failAfter, moveOnAfter, shield or another cancel scope, which has no effect on it: use the timeoutMs of flow.step, flow.receive or flow.nursery, or flow.shield`,
+    )
+  }
+
+  #refuseEnd(outcome: Outcome): string | undefined {
+    if ('error' in outcome) return this.#replay.refuseEnd(`throws (${describeError(outcome.error)})`)
+    if (this.#nextArguments !== undefined && outcome.value !== undefined)
+      return 'the function has returned a result after flow.restart: write return flow.restart(…), outside of any nursery'
+    return this.#replay.refuseEnd('returns')
+  }
+
+  #finishOf(outcome: Outcome): Finish {
+    const status = 'value' in outcome ? 'done' : isAnyCancellationError(outcome.error) ? 'cancelled' : 'failed'
+    if ('error' in outcome) logForUsers(this.#kind, this.#key, outcome.error)
+    try {
+      const what = `the ${status === 'done' ? 'result' : 'error'} of ${this.#kind.name}`
+      const receiver = this.#kind.allow === undefined ? 'caller' : 'user'
+      const place = 'error' in outcome ? this.#places.find(outcome.error) : undefined
+      return { type: 'finish', status, outcome: encodeValue(toSend(outcome, receiver), what), place }
+    } catch (error) {
+      logForUsers(this.#kind, this.#key, error)
+      return { type: 'finish', status: 'failed', outcome: encodeValue({ error }, 'an error') }
+    }
+  }
+}
+
+function handleOf(block: NurseryBlock): FlowNursery {
+  return {
+    start: (...args) => handled(block.start(...args)),
+    next: () => handled(block.next()) as ReturnType<FlowNursery['next']>,
+    cancel: () => block.cancel(),
+  }
+}
+
+function outcomeOf(work: Promise<unknown>): Promise<Outcome> {
+  return work.then(
+    (value) => ({ value }),
+    (error: unknown) => ({ error }),
+  )
+}
+
+/** The code may await a promise later, or forget to. As an unhandled rejection, it would end each replica in turn. */
+function handled<T>(promise: Promise<T>): Promise<T> {
+  promise.catch(() => {})
+  return promise
+}

@@ -1,0 +1,46 @@
+// Steps of one name are numbered in the order of their calls. This finds those whose order depends on timers or I/O.
+import { numberOf } from '../../kind/run-names.ts'
+import { currentBranch } from '../format/call-site.ts'
+import type { Ending } from '../format/journal.ts'
+import type { PromiseWatch } from './promise-watch.ts'
+
+export const NAMESAKE_CURE = 'give each its own name, or move the wait before it into the step'
+
+interface Verdict {
+  /** To be stored with the step. */
+  readonly branch?: string
+  readonly maySwap?: boolean
+  readonly hasSwapped?: boolean
+}
+
+export class Namesakes {
+  readonly #watch: PromiseWatch
+  /** By name, the branch of each step's last call since timing began to matter. It is empty while the code has one branch. */
+  readonly #branches = new Map<string, string>()
+  /** The names of the steps that have got the stored result of another branch. That is harmless unless the name repeats. */
+  readonly #moved = new Set<string>()
+
+  /** The turns in which the code has called a step after such a wait. One alone leaves the order fixed. */
+  readonly #lateTurns = new Set<number>()
+
+  constructor(watch: PromiseWatch) {
+    this.#watch = watch
+  }
+
+  /** Judges a step while the code calls it. @param isBesideStep whether another step is open */
+  check(name: string, id: string, stored: Ending | undefined, isBesideStep: boolean): Verdict {
+    const hasBranches = isBesideStep || this.#watch.hasOpenJoin
+    const isTimed = this.#branches.size > 0 || (this.#watch.isLate && hasBranches)
+    if (!isTimed && stored?.branch === undefined) return {}
+    const branch = currentBranch().join('.')
+    const previous = this.#branches.get(name)
+    if (branch !== '' && (stored?.branch ?? branch) !== branch) this.#moved.add(name)
+    if (this.#branches.size === 0) this.#lateTurns.clear()
+    if (this.#watch.isLate) this.#lateTurns.add(this.#watch.turn)
+    if (hasBranches) this.#branches.set(name, branch)
+    else this.#branches.clear()
+    const isConcurrent = this.#lateTurns.size > 1 && (hasBranches || this.#watch.isLate)
+    const maySwap = isConcurrent && previous !== undefined && (branch === '' || branch !== previous)
+    return { ...(branch !== '' && { branch }), maySwap, hasSwapped: numberOf(id) > 1 && this.#moved.has(name) }
+  }
+}

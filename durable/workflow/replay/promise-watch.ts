@@ -1,0 +1,285 @@
+// Observes the promises of a workflow's code, to find races and rejections that nobody handles. A step cannot see either
+// from inside an async function. The hooks only observe, and are on only while a workflow's code may run.
+import { nextTick } from 'node:process'
+import { promiseHooks } from 'node:v8'
+import { isError } from '../../../node/errors/is-error.ts'
+import { type CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { isAnyCancellationError } from '../../../node/scopes/cancellation-errors.ts'
+import { callersOf, callingBuiltIn } from '../format/call-site.ts'
+import { CustomRaces } from './custom-races.ts'
+import { isPending, isUnusedResult, Records, type Role, roleOf, type Watched } from './watched-promise.ts'
+
+export interface DecidedRace {
+  /** False if the winner is a function, or a library's promise. */
+  readonly isWonByStep: boolean
+  /** Whether it now has a pending loser that nothing else awaits, and that is no timer or signal. */
+  readonly hasDroppedLoser: () => boolean
+}
+
+/** A library's race is at most so many frames above its calls of `then`. */
+const RACE_FRAMES = 40
+
+/** By the scope of each function whose code may be running. */
+const active = new Map<CancelScope, PromiseWatch>()
+let settlements = 0
+let stopHooks: (() => void) | undefined
+/** Set while the promises that are created are not the workflow's own. */
+let isIgnoring = false
+
+export class PromiseWatch {
+  /** Whether the running code has waited for a timer or for I/O since it last got an answer. */
+  isLate = false
+  /** Counts how often the code has come to rest. */
+  turn = 0
+  /** Set if branches may be going on after a failure has ended their `Promise.all`. Their steps are then no mistake. */
+  mayHaveStragglers = false
+  readonly customRaces = new CustomRaces()
+  /** The operations that the code has called since the last answer. */
+  #called: Watched[] = []
+  /** The joins that have settled since the last answer. */
+  #ended: Watched[] = []
+  readonly #outerScope = currentScope()
+  readonly #joins = new Set<Watched>()
+  readonly #rejections = new Map<Watched, unknown>()
+  /** For each error, when a relay has last passed it on. */
+  readonly #relayed = new Map<unknown, number>()
+  #scope: CancelScope | undefined
+  #stopAtCancel: (() => void) | undefined
+  #created: Watched[] = []
+  /** The inputs of each `Promise.all` that has rejected. */
+  #orphans: Watched[] = []
+  #lastJoin: Watched | undefined
+  #effects = 0
+  #hasTick = false
+  readonly #onLateRace: () => void
+
+  /** @param onLateRace called if the code races steps that have ended. The first in the list would win. */
+  constructor(onLateRace: () => void) {
+    this.#onLateRace = onLateRace
+  }
+
+  get hasOpenJoin(): boolean {
+    return this.#joins.size > 0
+  }
+
+  get isRacing(): boolean {
+    return this.customRaces.isOpen || this.#joins.values().some(({ role }) => role === 'race')
+  }
+
+  /** Whether a join has settled since the last answer. The running code may then be around the other branches. */
+  get followsJoin(): boolean {
+    return this.#ended.length > 0
+  }
+
+  /** The same for a join whose branches are not known. */
+  get followsUnknownJoin(): boolean {
+    return this.#ended.some(({ role }) => role !== 'all')
+  }
+
+  /** Whether a join is open, and no `Promise.all` has left a branch behind. */
+  get awaitsAllBranches(): boolean {
+    this.#orphans = this.#orphans.filter(isPending)
+    return this.hasOpenJoin && this.#orphans.length === 0
+  }
+
+  /** Those that the last answer has decided. */
+  get decidedRaces(): DecidedRace[] {
+    const inputsOfRaces = this.#ended.filter(({ role }) => role === 'race').map(({ inputs }) => inputs!)
+    return inputsOfRaces.map((inputs) => ({
+      isWonByStep: inputs.some((one) => isUnusedResult(one) || (!isPending(one) && one.role === 'operation')),
+      hasDroppedLoser: () => inputs.some((one) => isPending(one) && one.handlers === 1 && one.origin !== 'custom'),
+    }))
+  }
+
+  /** Watches the code in the current scope. */
+  start(): void {
+    this.#scope = currentScope()
+    this.noteAnswer()
+  }
+
+  stop(): void {
+    this.#effects = Infinity
+    this.#scheduleTick()
+  }
+
+  /** Call it before the code gets the result of an operation. */
+  noteAnswer(): void {
+    this.#catchRejections()
+    this.#ended = []
+    this.#called = []
+    this.isLate = false
+    this.#activate()
+  }
+
+  /** Watches the promise that the code gets for an operation. */
+  adopt<T>(promise: Promise<T>): Promise<T> {
+    this.#activate()
+    if (Records.of(promise) === undefined) this.#add(promise, undefined, 'operation')
+    this.#called.push(Records.of(promise)!)
+    return promise
+  }
+
+  /** Runs greenroom's own work unwatched. */
+  outside<T>(work: () => T): T {
+    return this.#outerScope.run(work)
+  }
+
+  /** Runs an effect, which never rejects. @param isStep keeps the hooks on if a timer may wake a branch meanwhile */
+  pauseFor<T>(effect: () => Promise<T>, isStep: boolean): Promise<T> {
+    if (isStep && this.#joins.values().some(({ role }) => role === 'custom')) return this.outside(effect)
+    this.#effects += 1
+    if (!this.#hasTick) this.#deactivate()
+    return this.outside(async () => {
+      const result = await effect()
+      this.#effects -= 1
+      return result
+    })
+  }
+
+  /** The rejections that have no handler, apart from cancels. */
+  findUnhandled(): { readonly error: unknown; readonly isOperation: boolean }[] {
+    for (const [one, error] of this.#rejections)
+      if (one.handlers > 0 || one.settledAt < (this.#relayed.get(error) ?? 0)) this.#rejections.delete(one)
+    return Array.from(this.#rejections, ([{ role }, error]) => ({ error, isOperation: role === 'operation' }))
+  }
+
+  static #onInit(this: void, promise: Promise<unknown>, handled: Promise<unknown> | undefined): void {
+    if (isIgnoring) return
+    const parent = handled && Records.of(handled)
+    if (parent !== undefined) parent.handlers += 1
+    const scope = currentScope()
+      .lineage()
+      .find((one) => active.has(one))
+    if (scope === undefined) return
+    const watch = active.get(scope)!
+    // The `then` of a subclass can run any code, so its promises have no records. Its race handles the steps only later.
+    if (Object.getPrototypeOf(promise) !== Promise.prototype) return watch.#findCustomRace(watch.#called.at(-1))
+    const role = handled === undefined ? roleOf(callingBuiltIn(PromiseWatch.#onInit)) : 'plain'
+    watch.#add(promise, parent, role)
+  }
+
+  static #onSettled(this: void, promise: Promise<unknown>): void {
+    const one = Records.of(promise)
+    one?.onSettled(one)
+  }
+
+  readonly #settle = (one: Watched): void => {
+    const { parent, role, inputs } = one
+    one.settledAt = ++settlements
+    one.parent = undefined
+    // For `await value`, V8 wraps the value in a child of the function's own promise. That child is no handler.
+    if (parent !== undefined && isPending(parent)) {
+      parent.handlers -= 1
+      this.#created.push(parent)
+      this.#scheduleTick()
+    }
+    if (!this.#joins.delete(one)) return
+    this.#ended.push(one)
+    if (role !== 'all' || !inputs!.some(isPending)) return
+    this.#orphans = this.#orphans.concat(inputs!)
+    this.mayHaveStragglers = true
+  }
+
+  #add(promise: Promise<unknown>, parent: Watched | undefined, role: Role): void {
+    const inputs = role === 'all' || role === 'race' ? [] : undefined
+    const origin = parent?.origin ?? role
+    const one: Watched = { promise, onSettled: this.#settle, role, origin, parent, inputs, handlers: 0, settledAt: 0 }
+    Records.add(one)
+    this.#created.push(one)
+    if (inputs !== undefined || role === 'custom') this.#joins.add(one)
+    if (role === 'custom') this.customRaces.noteConstructed(one, callersOf(PromiseWatch.#onInit, 2))
+    if (inputs !== undefined) this.customRaces.noteJoin()
+    // Such a join handles its inputs right after its creation.
+    if (parent === undefined || parent === this.#lastJoin) this.#lastJoin = inputs && one
+    else if (this.#lastJoin !== undefined) this.#addInput(this.#lastJoin, parent)
+    else this.#findCustomRace(parent, one)
+    this.#scheduleTick()
+  }
+
+  /** It takes a stack only where several steps may be racing. */
+  #findCustomRace(handled: Watched | undefined, chain?: Watched): void {
+    if (handled === undefined || handled.origin === 'custom' || !isPending(handled)) return
+    if (this.#called.length < (this.customRaces.isConstructing ? 1 : 2)) return
+    this.customRaces.noteHandler(handled, callersOf(PromiseWatch.#onInit, RACE_FRAMES), chain)
+  }
+
+  #addInput(join: Watched, input: Watched): void {
+    const { role, inputs } = join
+    if (role === 'race' && isPending(join) && isUnusedResult(input) && inputs!.some(isUnusedResult)) this.#onLateRace()
+    inputs!.push(input)
+  }
+
+  #activate(): void {
+    this.#stopAtCancel ??= this.#outerScope.onCancel(() => this.stop())
+    active.set(this.#scope!, this)
+    stopHooks ??= promiseHooks.createHook({
+      init: PromiseWatch.#onInit,
+      settled: PromiseWatch.#onSettled,
+    }) as () => void
+    this.#scheduleTick()
+  }
+
+  #deactivate(): void {
+    this.#stopAtCancel?.()
+    this.#stopAtCancel = undefined
+    active.delete(this.#scope!)
+    if (active.size > 0) return
+    stopHooks?.()
+    stopHooks = undefined
+  }
+
+  /** The tick comes after the code's microtasks, and before Node reports unhandled rejections. */
+  #scheduleTick(): void {
+    if (this.#hasTick) return
+    this.#hasTick = true
+    nextTick(() => {
+      this.#hasTick = false
+      this.isLate = true
+      this.turn += 1
+      this.customRaces.endTurn()
+      this.#catchRejections()
+      if (this.#effects > 0) this.#deactivate()
+    })
+  }
+
+  /**
+   * Gives a handler to each new promise that has none, because its rejection would end the process. A relay gets one too, and so
+   * does a join that a timer may settle while the hooks are off. A second handler on the others would end async stack traces.
+   */
+  #catchRejections(): void {
+    for (const one of this.#created.splice(0)) {
+      if (one.handlers > 0 && one.role !== 'race' && one.role !== 'custom' && one.role !== 'relay') continue
+      const onSettled = (): void => {
+        if (isPending(one)) this.#settle(one)
+      }
+      const onRejected = (error: unknown): void => {
+        onSettled()
+        if (one.role === 'relay') this.#noteRelayed(error, one.settledAt)
+        if (one.handlers === 0 && !isAnyCancellationError(error)) this.#rejections.set(one, error)
+      }
+      void unwatched(() => one.promise.then(onSettled, onRejected))
+    }
+  }
+
+  #noteRelayed(error: unknown, at: number): void {
+    this.#relayed.set(error, Math.max(at, this.#relayed.get(error) ?? 0))
+    if (isError(error) && 'suppressed' in error && 'error' in error)
+      for (const part of [error.error, error.suppressed]) this.#noteRelayed(part, at)
+  }
+}
+
+/** Resolves when no microtask is left, before any timer or I/O. Call it from a microtask. */
+export function afterMicrotasks(): Promise<void> {
+  return unwatched(() => new Promise((resolve) => nextTick(resolve)))
+}
+
+/** Hides the promises and handlers that a function creates before it returns. */
+export function unwatched<T>(work: () => T): T {
+  const before = isIgnoring
+  isIgnoring = true
+  try {
+    return work()
+  } finally {
+    isIgnoring = before
+  }
+}

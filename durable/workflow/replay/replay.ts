@@ -1,0 +1,171 @@
+// Matches the operations that the code asks for with those that a run has done.
+import { isDeepStrictEqual } from 'node:util'
+import { copyValue } from '../../../rpc/codec/codec.ts'
+import { nameOf, quoteName } from '../../kind/run-names.ts'
+import type { Definition } from '../../kind/workflow-definition.ts'
+import { isRemoved } from '../format/changes.ts'
+import type { Ending, Journal, OperationEntry } from '../format/journal.ts'
+import { Replacements } from './replacements.ts'
+import { RetryPoints } from './retry-points.ts'
+import { type GroupMark, nurseryOf, type Run, waitsOf } from '../format/run.ts'
+
+type Type = OperationEntry['type']
+
+/** A group of steps, as far as the run has stored it. */
+interface StoredGroup {
+  /** Its stored steps that the code has not asked for. */
+  readonly missing: Set<string>
+  /** The number of all its steps, also unfinished ones, and of those that have left the code. */
+  size: number
+  removed: number
+  spanMs: number
+}
+
+/** A run does new work only once the code has used its whole journal. A wait that has begun counts as part of that. */
+export class Replay {
+  /** The ids of the nurseries that were open when it began. */
+  readonly openNurseries: readonly string[]
+  readonly replacements: Replacements | undefined
+  readonly retries: RetryPoints
+  readonly #run: Run
+  readonly #journal: Journal
+  readonly #definition: Definition
+  readonly #begun: ReadonlySet<string>
+  readonly #unused = new Set<string>()
+  /** Unused steps of groups that the code has taken apart. They may come after new steps. */
+  readonly #postponed = new Set<string>()
+  /** By the ids of their steps. */
+  readonly #groups = new Map<string, StoredGroup>()
+  /** Those of the steps that the code is asking for now. */
+  readonly #gathering = new Set<StoredGroup>()
+
+  constructor(definition: Definition, journal: Journal, run: Run) {
+    const waits = waitsOf(run)
+    this.#journal = journal
+    this.#definition = definition
+    this.#begun = new Set(waits.map(({ id }) => id))
+    this.#run = run
+    this.openNurseries = run.nurseries.map(({ id }) => id)
+    this.retries = new RetryPoints(definition, journal)
+    const mayReplace = definition.added.size > 0 && definition.removed.size > 0
+    this.replacements = mayReplace ? new Replacements(definition, journal, run) : undefined
+    for (const { id, group } of [...journal.operations.values(), ...waits]) this.#note(id, group)
+  }
+
+  /** Whether the code has used the whole journal. */
+  get isOver(): boolean {
+    return this.#unused.size === 0
+  }
+
+  /** Whether the code has yet to reach work that was stored in the order of release 0.6.0. */
+  get isBeforeOrderMark(): boolean {
+    const [next] = this.#unused
+    if (next === undefined) return false
+    const entry = this.#journal.operations.get(next)
+    return entry === undefined ? !this.#journal.hasOrderMark : entry.position === undefined
+  }
+
+  get blocksSteps(): boolean {
+    return this.#unused.size > this.#postponed.size
+  }
+
+  /** How long the calls of the steps that are being gathered first took. */
+  get gatheringMs(): number {
+    return this.#gathering.values().reduce((most, { spanMs }) => Math.max(most, spanMs), 0)
+  }
+
+  hasEnded(id: string): boolean {
+    return this.#journal.operations.has(id)
+  }
+
+  isReopened(nursery: string): boolean {
+    return nurseryOf(this.#run, nursery)?.isReopened === true
+  }
+
+  /** Notes that the code asks for an operation, and returns its entry if it has ended. */
+  take(id: string): OperationEntry | undefined {
+    this.#unused.delete(id)
+    const group = this.#groups.get(id)
+    if (group !== undefined && !this.#postponed.delete(id)) this.#gathering.add(group)
+    group?.missing.delete(id)
+    return this.#journal.take(id)
+  }
+
+  /** Whether a group of this size has all that was stored together with its steps. */
+  isGathered(size: number): boolean {
+    for (const group of this.#gathering) if (!isWhole(group, size)) return false
+    return true
+  }
+
+  /** Ends the gathering. Steps that have not come are postponed, unless others have taken their place, as after a renaming. */
+  closeGroup(asked: number): void {
+    if (this.#gathering.size === 0) return
+    for (const { missing, size, removed } of this.#gathering)
+      if (asked < size - removed) for (const id of missing) this.#postponed.add(id)
+    this.#gathering.clear()
+  }
+
+  /** The ending that `changes` gives an operation whose place this run has passed. */
+  added(type: Type, id: string): Ending | undefined {
+    const { added } = this.#definition
+    return this.#mayBeNew(type, id) && added.has(nameOf(id))
+      ? { value: ownCopyOf(added.get(nameOf(id))), isAdded: true }
+      : undefined
+  }
+
+  /** Says why an operation must not begin yet. */
+  describeMisfit(type: Type, id: string): string {
+    const [unused = ''] = this.#unused
+    const renaming = `If it was renamed, declare changes: { renamed: { ${quoteName(unused)}: ${quoteName(id)} } }. `
+    const mayBeRenamed = this.#typeOf(unused) === type && nameOf(unused) !== nameOf(id)
+    const adding = `${mayBeRenamed ? renaming : ''}If '${nameOf(id)}' is new, declare changes: { added: { ${quoteName(id)}: valueForOldRuns } }. `
+    return this.#describe(`asks for '${id}'`, this.#mayBeNew(type, id) ? adding : '')
+  }
+
+  /** Why the function must not end now, if it must not. @param how such as `returns` */
+  refuseEnd(how: string): string | undefined {
+    return this.isOver ? undefined : this.#describe(how, '')
+  }
+
+  #note(id: string, mark: GroupMark | undefined): void {
+    const hasLeft = isRemoved(this.#definition, id)
+    if (!hasLeft) this.#unused.add(id)
+    if (mark === undefined) return
+    const [firstId, size, spanMs] = mark
+    const group = this.#groups.get(firstId) ?? { missing: new Set(), size, removed: 0, spanMs }
+    group.size = Math.max(group.size, size)
+    group.spanMs = Math.max(group.spanMs, spanMs)
+    if (hasLeft) group.removed += 1
+    else group.missing.add(id)
+    this.#groups.set(firstId, group).set(id, group)
+  }
+
+  #typeOf(id: string): Type | undefined {
+    return (this.#journal.operations.get(id) ?? waitsOf(this.#run).find((wait) => wait.id === id))?.type
+  }
+
+  #mayBeNew(type: Type, id: string): boolean {
+    return !this.#begun.has(id) && type !== 'join' && type !== 'next' && type !== 'cancel'
+  }
+
+  #describe(what: string, adding: string): string {
+    const [unused = ''] = this.#unused
+    const removing = `If '${nameOf(unused)}' has left the code, declare changes: { removed: [${quoteName(unused)}] }`
+    return `the code ${what}, but has not reached '${unused}' of this run. ${adding}${removing}`
+  }
+}
+
+/** Keeps one run's changes from reaching the next. A value that a copy would alter, such as an instance, stays shared. */
+export function ownCopyOf(value: unknown): unknown {
+  try {
+    const copy = copyValue(value, 'value')
+    return isDeepStrictEqual(copy, value) ? copy : value
+  } catch {
+    // It has a part that cannot be copied, such as a function.
+    return value
+  }
+}
+
+function isWhole({ missing, size, removed }: StoredGroup, asked: number): boolean {
+  return missing.size === 0 && asked >= size - removed
+}

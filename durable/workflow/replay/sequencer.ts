@@ -1,0 +1,331 @@
+// Puts the operations of one execution in order, and gives each its stored ending or passes it to the driver.
+// An overlap that cannot work makes the run stuck. No promise settles after that, so no `catch` can hide the mistake.
+import { Condition } from '../../../node/async/condition.ts'
+import { describeError } from '../../../node/errors/errors.ts'
+import { isObject } from '../../../node/errors/is-error.ts'
+import { SavedContext } from '../../../node/scopes/saved-context.ts'
+import { nameOf } from '../../kind/run-names.ts'
+import { Turn } from '../../transaction/turn.ts'
+import type { Surroundings } from './branches.ts'
+import { currentSite, placeOfError, showCallSite, showPlace } from '../format/call-site.ts'
+import { type Effects, never } from './effects.ts'
+import type { Ending, OperationEntry } from '../format/journal.ts'
+import { NAMESAKE_CURE, Namesakes } from './namesakes.ts'
+import type { Operation, StepOperation } from '../format/operation-types.ts'
+import { afterMicrotasks, type PromiseWatch } from './promise-watch.ts'
+import type { Replay } from './replay.ts'
+import { type Run, RUN_SCOPE } from '../format/run.ts'
+import type { Member, StepGroup } from './step-group.ts'
+import type { StepCode } from './step.ts'
+import { RACE_CURE, Steps } from './steps.ts'
+
+const OVERLAP_CURE =
+  'only steps can run together: await each wait in turn, give receive a list of names or a timeoutMs, and start concurrent children in one flow.nursery'
+
+export class Sequencer {
+  /** The open nurseries. */
+  blocks: readonly string[] = []
+  /** When the last operation has ended, in milliseconds since 1970. */
+  time: number
+  /** Set after `flow.restart`. Only clean-up may follow. */
+  isRestarting = false
+  readonly #replay: Replay
+  readonly #effects: Effects
+  readonly #steps: Steps
+  readonly #watch: PromiseWatch
+  readonly #namesakes: Namesakes
+  /** By their errors. */
+  readonly #failedSteps = new WeakMap<object, Member>()
+  readonly #hasShown: boolean
+  /** The open operation that is neither a step nor queued. */
+  #wait: { readonly id: string; readonly ended: Promise<unknown> } | undefined
+  /** Settles after the last start or cancel of children. Those may overlap, because their order is that of the calls. */
+  #queue: Promise<unknown> = Promise.resolve()
+  /** Has the stack of the open wait, or of the open group's first step, unless that is replayed. */
+  #site: Error | undefined
+  #openShields = 0
+  readonly #shieldClosed = new Condition()
+  #isHalted = false
+  #hasRunSteps = false
+  /** The last result of `flow.now()`. */
+  #timeRead: number | undefined
+
+  constructor(run: Run, replay: Replay, effects: Effects, watch: PromiseWatch) {
+    this.time = Math.max(run.round?.at ?? run.begunAt ?? 0, replay.retries.time)
+    this.#replay = replay
+    this.#effects = effects
+    this.#hasShown = run.shown !== undefined
+    this.#watch = watch
+    this.#namesakes = new Namesakes(watch)
+    this.#steps = new Steps(replay, watch, {
+      untilFree: () => this.#queue,
+      run: (group) => this.#runSteps(group),
+      misfit: (problem) => this.misfit(problem),
+      warn: (text) => effects.warn(text),
+      onEnding: (ending) => this.#notePassed(ending),
+      onAnswer: (member) => this.#noteAnswered(member),
+      skipReplacement: (operation) => this.#skipReplacement(operation),
+    })
+  }
+
+  /** Serves `flow.now()`. */
+  readTime(): number {
+    this.#timeRead = this.time
+    this.#effects.observer?.noteTimeRead(this.time)
+    if (this.#replay.isOver && this.time < this.#replay.retries.withheldTime)
+      this.#effects.warn(
+        `gets the time from before its retry from flow.now()${showCallSite(currentSite())}, because its failed step may have passed that to an entity. Where a step needs the present, use Date.now() inside it`,
+      )
+    return this.time
+  }
+
+  /** Runs a step, together with any others that are open. */
+  step(operation: StepOperation, given: StepCode, around: Surroundings): Promise<Ending> {
+    if (!this.#admits(operation, around)) return never()
+    const ending = this.#take(operation)
+    const branch = this.#checkNamesakes(operation, given, ending)
+    if (this.#isHalted) return never()
+    const isFirst = this.#steps.group === undefined
+    if (isFirst) this.#site = given.site
+    // The group runs in the async context of its first step.
+    return this.#watch.outside(() => {
+      const context = isFirst || ending !== undefined ? undefined : new SavedContext()
+      const code = { ...given, branch, context, hasReadTime: () => this.#timeRead === this.time }
+      return new Promise((answer) => this.#steps.add({ operation, code, answer, ending }))
+    })
+  }
+
+  /**
+   * Returns a promise if a retried step must wait until the other branches have used their stored steps. Its own next steps
+   * could otherwise take their numbers. Code that does not get there is found out once it has no further step.
+   */
+  holdRetry(id: string): Promise<void> | undefined {
+    const reached = this.#replay.retries.waitOf(id)
+    return reached && this.#watch.outside(() => Promise.race([reached, this.#steps.untilQuiet()]))
+  }
+
+  /** Runs an operation that nothing may overlap. */
+  async alone(operation: Operation, around: Surroundings): Promise<Ending> {
+    if (this.#watch.mayHaveStragglers && Turn.current() === undefined) await this.#steps.untilQuiet()
+    if (!this.#admits(operation, around)) return await never()
+    // The code may still await the promise of a step itself after this wait.
+    const unhandled = this.#watch.findUnhandled().find(({ isOperation }) => !isOperation)
+    if (unhandled !== undefined && around.scopes[0] === RUN_SCOPE) return await this.#refuseUnhandled(unhandled.error)
+    const ended = this.#queue.then(async () => await this.#match(operation))
+    this.#watch.mayHaveStragglers = false
+    this.#wait = { id: operation.id, ended }
+    this.#site = this.#replay.hasEnded(operation.id) ? undefined : currentSite()
+    const ending = await ended
+    this.#wait = undefined
+    this.#notePassed(ending)
+    return this.#isHalted ? await never() : this.#answer(operation, ending)
+  }
+
+  /** Runs a start or cancel of children after those before it. */
+  async queued(operation: Operation, around: Surroundings): Promise<Ending> {
+    const { group, answering } = this.#steps
+    if (this.#watch.mayHaveStragglers && (group ?? answering) !== undefined && Turn.current() === undefined)
+      await this.#steps.untilQuiet()
+    if (!this.#admits(operation, around)) return await never()
+    const ended = this.#queue.then(async () => await this.#match(operation))
+    this.#queue = ended
+    // The code need not await it, so only its call is at the same point of every replay.
+    this.#passForRetries(operation.id)
+    const ending = await ended
+    return this.#isHalted ? await never() : this.#answer(operation, ending)
+  }
+
+  /** Runs the body of a shield. */
+  async shield(body: () => Promise<unknown>, { scopes }: Surroundings): Promise<unknown> {
+    const mayWait = scopes.length > 0 && Turn.current() === undefined
+    const held = mayWait ? this.#watch.outside(() => this.#steps.holdShield()) : undefined
+    this.#openShields += 1
+    try {
+      if (held !== undefined) await held
+      return await body()
+    } finally {
+      this.#openShields -= 1
+      this.#shieldClosed.notify()
+    }
+  }
+
+  /** Waits for the operations that a nursery's block has left open. */
+  async untilQuiet(): Promise<void> {
+    for (const open of [this.#wait?.ended, this.#steps.ended, this.#queue]) await open
+  }
+
+  /** Takes the end of the function. After an error, it waits for shields and running steps. Any other open operation is a mistake. */
+  async close(hasThrown: boolean): Promise<void> {
+    if (hasThrown) await this.#untilCleanedUp()
+    else if (this.#watch.mayHaveStragglers) await this.#steps.untilQuiet()
+    else if (this.#steps.answering !== undefined) await this.#steps.answering
+    if (this.#isHalted) return await never()
+    const open = this.#wait?.id ?? (hasThrown ? undefined : this.#openStep()) ?? this.blocks.at(-1)
+    if (open !== undefined)
+      return await this.misfit(
+        `the function has ${hasThrown ? 'thrown' : 'returned'} during ${describe(open, this.#site)}: await each operation and branch, also the losers of a race, and write await Promise.all(items.map(…)) instead of items.forEach(…)`,
+      )
+    if (this.#openShields > 0) return await this.misfit('the function has returned during a flow.shield: await that')
+    this.#halt()
+    await this.#steps.ended
+    await afterMicrotasks()
+    const [unhandled] = this.#watch.findUnhandled()
+    if (unhandled === undefined) return
+    if (hasThrown) this.#effects.warn(`has another error: ${this.#describeUnhandled(unhandled.error)}`)
+    else await this.#refuseUnhandled(unhandled.error)
+  }
+
+  misfit(problem: string): Promise<never> {
+    this.#halt()
+    return this.#watch.outside(() => this.#effects.misfit(problem))
+  }
+
+  /** A replay may go past such a race, because release 0.6.0 has done so. */
+  refuseLateRace(): void {
+    if (this.#replay.isBeforeOrderMark || this.#isHalted) return
+    const race = `a Promise.race or Promise.any${showCallSite(currentSite())}`
+    void this.misfit(`${race} comes after the wave in which its steps have ended: ${RACE_CURE}`)
+  }
+
+  /** One branch's error ends the function. The others get `Cancelled` from their next steps, and can clean up. */
+  async #untilCleanedUp(): Promise<void> {
+    this.#steps.hasFunctionThrown = true
+    do {
+      await this.#shieldClosed.until(() => this.#openShields === 0)
+      if (this.#steps.group?.isUnderWay !== true) await this.#steps.untilQuiet()
+    } while (this.#openShields > 0)
+  }
+
+  /** The watch can miss a handler that the code adds while a step runs. So only a replay makes the run stuck. */
+  #refuseUnhandled(error: unknown): Promise<never> {
+    this.#halt()
+    if (this.#hasRunSteps) return this.#watch.outside(() => this.#effects.replay!())
+    return this.misfit(
+      `${this.#describeUnhandled(error)}: catch its error, or await it, as in await Promise.all(items.map(…)) instead of items.forEach(…)`,
+    )
+  }
+
+  #describeUnhandled(error: unknown): string {
+    const step = isObject(error) ? this.#failedSteps.get(error) : undefined
+    const place = showPlace(placeOfError(step?.code.site) ?? step?.ending!.place ?? placeOfError(error))
+    const what = step === undefined ? 'a branch' : `the step '${step.code.name}'`
+    return `nothing has awaited ${what}${place}, which has failed (${describeError(error)})`
+  }
+
+  /** Returns the branch to store with a step, if its number depends on timing. */
+  #checkNamesakes({ id }: StepOperation, { name }: StepCode, stored: Ending | undefined): string | undefined {
+    const { branch, maySwap, hasSwapped } = this.#namesakes.check(name, id, stored, this.#steps.group !== undefined)
+    if (maySwap !== true && hasSwapped !== true) return branch
+    const calls = `calls several steps ${describe(id, currentSite())} in an order that depends on timing`
+    if (hasSwapped === true)
+      void this.misfit(
+        `it ${calls}, and this replay would swap their results. For new runs, ${NAMESAKE_CURE}. For this one, 'greenroom runs retry' replays it again`,
+      )
+    else this.#effects.warn(`${calls}, so a replay could swap their results: ${NAMESAKE_CURE}`)
+    return branch
+  }
+
+  #runSteps(group: StepGroup): Promise<void> {
+    this.#hasRunSteps = this.#effects.replay !== undefined
+    return this.#watch.pauseFor(() => this.#effects.runSteps(group, this.blocks), true)
+  }
+
+  #perform(operation: Operation, blocks: readonly string[]): Promise<Ending> {
+    return this.#watch.pauseFor(() => this.#effects.perform(operation, blocks), false)
+  }
+
+  #halt(): void {
+    this.#isHalted = true
+    this.#steps.abandon()
+    this.#watch.stop()
+  }
+
+  #admits(operation: Operation, around: Surroundings): boolean {
+    if (this.#isHalted) return false
+    const isNewWait = operation.type !== 'step' && !this.#replay.hasEnded(operation.id)
+    if (this.#steps.hasFunctionThrown && isNewWait && around.scopes[0] === RUN_SCOPE) return false
+    const mistake = this.#findMistake(operation, around)
+    if (mistake !== undefined) void this.misfit(`${describe(operation.id, currentSite())} ${mistake}`)
+    else if (operation.type !== 'step') this.#steps.releaseAll()
+    return mistake === undefined
+  }
+
+  #findMistake({ type }: Operation, { blocks, scopes }: Surroundings): string | undefined {
+    const outer = this.#steps.group && Turn.current()
+    if (outer !== undefined)
+      return `is inside the step '${outer.of.name}', where flow cannot be used: move it out of that step, or use plain code there`
+    const other = this.#wait?.id ?? (type === 'step' ? undefined : this.#openStep()) ?? this.blocks[blocks.length]
+    if (other !== undefined) return `overlaps '${nameOf(other)}', but ${OVERLAP_CURE}`
+    if (this.isRestarting && scopes[0] === RUN_SCOPE && type !== 'join')
+      return 'comes after flow.restart: write return flow.restart(…), and put clean-up into flow.shield'
+    return undefined
+  }
+
+  #openStep(): string | undefined {
+    return this.#steps.group?.members[0]!.operation.id
+  }
+
+  async #match(operation: Operation): Promise<Ending> {
+    const { type, id } = operation
+    const entry = this.#take(operation) ?? (this.#replay.isOver ? this.#skipReplacement(operation) : undefined)
+    if (this.#isHalted) return await never()
+    if (entry !== undefined) return entry
+    if (this.#replay.isOver) return await this.#perform(operation, this.blocks)
+    const added = this.#replay.added(type, id)
+    if (added !== undefined) return added
+    if (operation.type === 'start' && this.#replay.isReopened(operation.nursery))
+      return await this.#perform({ ...operation, isRetried: true }, this.#replay.openNurseries)
+    return await this.misfit(this.#replay.describeMisfit(type, id))
+  }
+
+  /** Gives an added operation its declared value if it may repeat a removed one. If that has only begun, an operator decides. */
+  #skipReplacement({ type, id }: Operation): Ending | undefined {
+    const replaced = this.#replay.replacements?.find({ type, id })
+    const added = replaced && this.#replay.added(type, id)
+    if (replaced === undefined || added === undefined || this.#isHalted) return undefined
+    if (replaced.isFinished) this.#effects.warn(`uses a declared value, because it has finished ${replaced.advice}`)
+    else void this.misfit(`it may have begun ${replaced.advice}. If not, use 'greenroom runs retry'`)
+    return added
+  }
+
+  #noteAnswered(member: Member): void {
+    const { operation, ending } = member
+    if (isObject(ending!.error)) this.#failedSteps.set(ending!.error, member)
+    this.#effects.observer?.noteAnswered(operation, ending!)
+  }
+
+  #answer(operation: Operation, ending: Ending): Ending {
+    this.#watch.noteAnswer()
+    this.#effects.observer?.noteAnswered(operation, ending)
+    return ending
+  }
+
+  #take(operation: Operation): OperationEntry | undefined {
+    const { type, id } = operation
+    this.#effects.observer?.noteAsked(operation)
+    const entry = this.#replay.take(id)
+    if (entry === undefined) return undefined
+    if (entry.type !== type)
+      void this.misfit(
+        `the code makes a ${type} of '${id}', which was a ${entry.type} in this run: give it another name`,
+      )
+    // What the code has shown so far was committed then, and a step may have replaced it since.
+    if (this.#hasShown) this.#effects.show(undefined)
+    return entry
+  }
+
+  #notePassed({ id, at = 0, ms = 0 }: Ending): void {
+    if (id !== undefined) this.#replay.replacements?.notePassed(id)
+    if (id !== undefined) this.#passForRetries(id)
+    this.time = Math.max(this.time, at + ms)
+  }
+
+  #passForRetries(id: string): void {
+    this.#replay.retries.notePassed(id)
+    this.time = Math.max(this.time, this.#replay.retries.time)
+  }
+}
+
+function describe(id: string, site: Error | undefined): string {
+  return `'${nameOf(id)}'${showCallSite(site)}`
+}

@@ -1,0 +1,95 @@
+// The requests to entities that one attempt of a step makes.
+import { pause } from '../../../node/async/wait-at-most.ts'
+import { describeError } from '../../../node/errors/errors.ts'
+import { type CancelScope, currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
+import { startRealTimer } from '../../../node/scopes/clock.ts'
+import { mayBeOutage, OUTAGE_PAUSE_MS } from '../../kind/outages.ts'
+import type { CallingStep } from '../../kind/protocol.ts'
+import type { Heartbeat } from '../../routing/heartbeat.ts'
+import { StoreFailed } from '../../store/store.ts'
+import { StepRecords } from '../../transaction/step-records.ts'
+import type { StepRequests } from '../../transaction/turn.ts'
+
+type Step = readonly [workflow: string, key: string, runId: string, stepId: string]
+
+export class StepCalls implements StepRequests {
+  /** The names of the records that its calls may have stored. */
+  readonly records: string[] = []
+  /** Set if the arguments of a call may hold the present value of `flow.now()`. */
+  hasSentTime = false
+  readonly #hasReadTime: (() => boolean) | undefined
+  readonly #step: Step
+  readonly #heartbeat: Heartbeat
+  readonly #warn: (text: string) => void
+  /** By `performance.now()`. */
+  readonly #since = performance.now()
+  /** The number of calls, by function and path. */
+  #counts: Map<string, number> | undefined
+  #warnedOf: Set<string> | undefined
+  /** Whether a request has waited for an outage, or has thrown because of one. */
+  #outage: 'waited' | 'thrown' | undefined
+
+  /** @param warn gets the rest of a sentence that begins with the step */
+  constructor(step: Step, heartbeat: Heartbeat, warn: (text: string) => void, hasReadTime?: () => boolean) {
+    this.#hasReadTime = hasReadTime
+    this.#step = step
+    this.#heartbeat = heartbeat
+    this.#warn = warn
+  }
+
+  get run(): StepRequests['run'] {
+    const [workflow, key] = this.#step
+    return { workflow, key }
+  }
+
+  noteCall(path: string, name: string, callId: string): CallingStep {
+    this.hasSentTime ||= this.#hasReadTime?.() === true
+    this.#counts ??= new Map()
+    const place = (this.#counts.get(`${name} ${path}`) ?? 0) + 1
+    this.#counts.set(`${name} ${path}`, place)
+    const step = [...this.#step, place] as const
+    this.records.push(...new StepRecords(step, { path, name, callId }).names)
+    return step
+  }
+
+  warnOfOtherCall(functionId: string): void {
+    this.#warnedOf ??= new Set()
+    if (this.#warnedOf.has(functionId)) return
+    this.#warnedOf.add(functionId)
+    this.#warn(
+      `has called ${functionId} with other arguments than an earlier attempt, so both calls have committed: ` +
+        "use flow.now(), get random values in an earlier step, or give the call the step's id, as in with({ id })",
+    )
+  }
+
+  async outlast<T>(request: () => Promise<T>, mayRepeat: boolean): Promise<T> {
+    const scope = currentScope()
+    for (;;) {
+      const since = performance.now()
+      try {
+        return await request()
+      } catch (error) {
+        if (!(await this.#isOutage(error, since, scope))) throw error
+        this.#noteOutage(error, mayRepeat)
+        if (!mayRepeat) throw error
+      }
+      await pause(OUTAGE_PAUSE_MS, { timer: startRealTimer, scopes: [scope] })
+    }
+  }
+
+  /** Whether the attempt has failed because of an outage. One that a request has thrown counts whatever the step made of it. */
+  async excuses(error: unknown): Promise<boolean> {
+    if (this.#outage === 'thrown') return true
+    return mayBeOutage(error) && (this.#outage === 'waited' || (await this.#heartbeat.hasFailedSince(this.#since)))
+  }
+
+  async #isOutage(error: unknown, since: number, scope: CancelScope): Promise<boolean> {
+    if (error instanceof StoreFailed) return true
+    return mayBeOutage(error) && (await untilCancelled(scope, this.#heartbeat.hasFailedSince(since)))
+  }
+
+  #noteOutage(error: unknown, isWaiting: boolean): void {
+    if (isWaiting && this.#outage === undefined) this.#warn(`waits for the store: ${describeError(error)}`)
+    if (this.#outage !== 'thrown') this.#outage = isWaiting ? 'waited' : 'thrown'
+  }
+}

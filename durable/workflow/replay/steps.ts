@@ -1,0 +1,319 @@
+// The code's side of a run's steps. It forms groups, and answers their steps in an order that every replay repeats.
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { Cancelled } from '../../../node/errors/errors.ts'
+import { numberOf } from '../../kind/run-names.ts'
+import { currentBranch, showCallSite } from '../format/call-site.ts'
+import { HeldShields } from './held-shields.ts'
+import type { Ending } from '../format/journal.ts'
+import { afterMicrotasks, type DecidedRace, type PromiseWatch } from './promise-watch.ts'
+import type { Replay } from './replay.ts'
+import { hasFailed, isShielded, type Member, StepGroup } from './step-group.ts'
+
+/** A replay waits this long for the rest of a stored group, and twice the time that its calls first took. @limit Internal */
+const GATHER_MS = 1_000
+/** After the function has thrown, so many waves of steps throw `Cancelled`. Later steps never settle. @limit Internal */
+// A branch may catch every error and go on for ever.
+const MAX_CANCELLED_WAVES = 10
+/** A shield inside a branch waits for so many waves after a library's promise, which may have left steps behind. @limit Internal */
+const MAX_SHIELD_WAVES = 5
+
+export const RACE_CURE =
+  'race single steps right after their calls, or race children with flow.nursery(name, body, { first: true })'
+
+interface StepsHost {
+  /** Resolves when the operations before a group have ended. */
+  readonly untilFree: () => Promise<unknown>
+  readonly run: (group: StepGroup) => Promise<void>
+  readonly misfit: (problem: string) => Promise<never>
+  readonly warn: (text: string) => void
+  readonly onEnding: (ending: Ending) => void
+  /** Called for all steps of a wave before the code gets any of their answers. */
+  readonly onAnswer: (member: Member) => void
+  readonly skipReplacement: (operation: Member['operation']) => Ending | undefined
+}
+
+export class Steps {
+  /** The steps that the code has called since the last wave ended. */
+  group: StepGroup | undefined
+  /** Resolves when the last group is over. */
+  ended: Promise<void> | undefined
+  /** Set while the answers of a wave are given in several parts. */
+  answering: Promise<void> | undefined
+  /** Set when the function has thrown. Only the steps of shields then begin. */
+  hasFunctionThrown = false
+  readonly #replay: Replay
+  readonly #watch: PromiseWatch
+  readonly #host: StepsHost
+  /** Release 0.6.0 threw a failure only when no branch had a further step. Its stored waves still do. */
+  readonly #heldFailures: Member[] = []
+  #heldShields = new HeldShields()
+  #gatherMs = GATHER_MS
+  #lastWave = { hasBranches: false, hasFailure: false, isCancelled: false, isMarked: false }
+  #holdsShields = false
+  #cancelledWaves = 0
+  /** Counts the waits for a quiet turn, of which only the last acts. */
+  #releases = 0
+
+  constructor(replay: Replay, watch: PromiseWatch, host: StepsHost) {
+    this.#replay = replay
+    this.#watch = watch
+    this.#host = host
+  }
+
+  add(member: Member): void {
+    if (this.#cancelledWaves >= MAX_CANCELLED_WAVES && isCancellable(member)) return
+    const group = this.group ?? this.#openGroup()
+    group.add(member)
+  }
+
+  /**
+   * Returns a promise if a shield must wait. `Promise.all` can reject while its branches go on, and clean-up must come after
+   * all their effects. Branches that are still awaited get only one wave, because they may be waiting for the shield to stop them.
+   */
+  holdShield(): Promise<void> | undefined {
+    const { followsJoin, followsUnknownJoin } = this.#watch
+    if (!this.#holdsShields) {
+      if (this.group === undefined || !this.#wouldOvertake(this.group)) return undefined
+      this.group.holdsShield = true
+    }
+    const mayBeOuter = followsJoin && (this.#lastWave.isMarked || !this.#holdsShields)
+    const held = this.#heldShields.hold(
+      mayBeOuter ? currentBranch().length : Infinity,
+      followsUnknownJoin ? MAX_SHIELD_WAVES : 1,
+    )
+    void this.#releaseUnlessStepsFollow()
+    return held
+  }
+
+  /** Ends all holding, because the code has gone on to an operation that is no step. */
+  releaseAll(): void {
+    this.#holdsShields = false
+    while (this.#holdsAny) this.#releaseNext()
+  }
+
+  /** Waits until no branch has a further step. */
+  untilQuiet(): Promise<void> {
+    return this.#watch.outside(async () => {
+      do {
+        await this.ended
+        await nextTurn()
+      } while (this.group?.isAbandoned === false || this.#holdsAny)
+    })
+  }
+
+  /** Answers no further wave, and begins no further attempt. */
+  abandon(): void {
+    this.group?.abandon()
+    this.#heldFailures.length = 0
+    this.#heldShields = new HeldShields()
+  }
+
+  #openGroup(): StepGroup {
+    const group = new StepGroup(() => this.#watch.isRacing)
+    group.followsBranches = this.#lastWave.hasBranches
+    this.group = group
+    this.ended = this.#watch.outside(() => this.#complete(group))
+    return group
+  }
+
+  /** Shields that begin side by side do not wait for each other. Neither does one that release 0.6.0 has begun at once. */
+  #wouldOvertake({ members, isUnderWay }: StepGroup): boolean {
+    if (isUnderWay) return true
+    const isOld = this.#replay.isBeforeOrderMark || members.some((one) => one.ending !== undefined && !isMarked(one))
+    return !isOld && (this.#watch.followsJoin || !members.every(isShielded))
+  }
+
+  async #complete(group: StepGroup): Promise<void> {
+    await this.#host.untilFree()
+    if (!group.hasEnded || this.#lastWave.isMarked || group.members.some(isMarked)) await this.#letCodeGoOn(group)
+    // Other branches get as far as they did while the steps ran. Changed code may ask for a new step before the stored ones.
+    if (group.hasEnded ? this.#lastWave.hasBranches : this.#replay.blocksSteps) await nextTurn()
+    if (!this.#replay.isGathered(group.members.length)) await this.#gather(group)
+    if (this.#gatherMs === 0) await this.#refuseSplitRace(group)
+    this.#replay.closeGroup(group.members.length)
+    if (this.hasFunctionThrown) this.#cancel(group)
+    if (this.#replay.replacements !== undefined && !this.#replay.blocksSteps)
+      for (const member of group.members) member.ending ??= this.#host.skipReplacement(member.operation)
+    if (!this.#replay.blocksSteps) while (!group.hasEnded && !group.isAbandoned) await this.#run(group)
+    else if (!group.hasEnded && !group.isAbandoned) await this.#matchChanges(group)
+    if (!group.isAbandoned) this.#endWave(group)
+  }
+
+  /** Waits until each branch has called its next step or has thrown. No step may begin while a failure is ending the function. */
+  async #letCodeGoOn(group: StepGroup): Promise<void> {
+    await this.answering
+    await (this.#lastWave.hasFailure ? nextTurn() : afterMicrotasks())
+    // After a cancel, only the steps of shields have effects.
+    const hasNoEffect = this.#lastWave.isCancelled && this.#lastWave.isMarked && !group.members.some(isShielded)
+    const isRival = group.holdsShield && this.#watch.isRacing && this.#hasShieldInBranch
+    if (!hasNoEffect && !isRival) return
+    this.#releaseNext()
+    await afterMicrotasks()
+  }
+
+  /** Lets the remaining branches run their clean-up. Nothing is stored, because each replay throws at the same point. */
+  #cancel({ members }: StepGroup): void {
+    const cancelled = members.filter(isCancellable)
+    const error = new Cancelled('its workflow', 'another branch has failed')
+    for (const member of cancelled) member.ending = { error }
+    if (cancelled.length > 0) this.#cancelledWaves += 1
+  }
+
+  async #run(group: StepGroup): Promise<void> {
+    group.isUnderWay = true
+    group.holdsShield ||= this.#hasShieldInBranch
+    await this.#host.run(group)
+  }
+
+  /** Waits until the code has asked for all steps of a stored group. Otherwise steps of one name could swap their results. */
+  async #gather(group: StepGroup): Promise<void> {
+    const isGathered = (): boolean => group.isAbandoned || this.#replay.isGathered(group.members.length)
+    await waitAtMost(this.#gatherMs + 2 * this.#replay.gatheringMs, group.changed.until(isGathered))
+    // The code no longer calls them together, and may have thousands of such groups.
+    if (!isGathered()) this.#gatherMs = 0
+  }
+
+  async #refuseSplitRace({ members }: StepGroup): Promise<void> {
+    const split = members.filter((member) => isInRace(member) && members.length < member.ending!.group![1])
+    const raced = split.find(({ operation }) => numberOf(operation.id) > 1)
+    if (raced !== undefined)
+      await this.#host.misfit(
+        `its steps '${raced.code.name}' were numbered in a race, and the code no longer calls them together, which could swap their results: keep them together until this run has ended`,
+      )
+  }
+
+  /** Gives added steps their values. Other new ones must wait, because an answer may yet lead to the rest of the journal. */
+  async #matchChanges({ members }: StepGroup): Promise<void> {
+    for (const member of members) member.ending ??= this.#replay.added('step', member.operation.id)
+    if (members.every(({ ending }) => ending === undefined))
+      await this.#host.misfit(this.#replay.describeMisfit('step', members[0]!.operation.id))
+  }
+
+  #endWave({ members }: StepGroup): void {
+    const wave = members.filter(({ ending }) => ending !== undefined)
+    const last = {
+      hasBranches: members.length > 1,
+      hasFailure: this.#heldFailures.length > 0 || wave.some(hasFailed),
+      isCancelled: [...this.#heldFailures, ...wave].some(({ ending }) => ending!.error instanceof Cancelled),
+      isMarked: this.#cancelledWaves > 0 || wave.some(isMarked),
+    }
+    const mayHaveOthers = last.hasBranches || last.hasFailure
+    this.group = undefined
+    this.#lastWave = last
+    this.#watch.mayHaveStragglers ||= last.hasBranches && last.hasFailure
+    this.#holdsShields = last.isMarked ? mayHaveOthers || this.#holdsAny : mayHaveOthers && !last.isCancelled
+    for (const member of members) {
+      if (member.ending === undefined) this.add(member)
+      else this.#host.onEnding(member.ending)
+    }
+    if (last.isMarked && this.#hasShieldInBranch) {
+      // A wait in such a shield must let the other branches finish.
+      this.#watch.mayHaveStragglers = true
+      this.#heldShields.countWave()
+    }
+    if (last.isMarked) this.answering = this.#answerInParts([...this.#heldFailures.splice(0), ...wave])
+    else this.#answerUnmarked(wave)
+    if (this.#holdsAny) void this.#releaseUnlessStepsFollow()
+  }
+
+  /**
+   * Answers a failure ahead of the successes that ended after it. Earlier ones go first, as in plain code, because a `catch`
+   * may undo only what it knows to have succeeded.
+   */
+  async #answerInParts(wave: readonly Member[]): Promise<void> {
+    for (const member of wave) this.#host.onAnswer(member)
+    const byEnd = wave.toSorted((a, b) => (a.ending!.position ?? 0) - (b.ending!.position ?? 0))
+    if (wave.some(isInRace)) await this.#answerRace(byEnd)
+    else {
+      const failures = byEnd.filter(hasFailed)
+      const earlier = new Set(failures.length === 0 ? wave : byEnd.slice(0, byEnd.indexOf(failures[0]!)))
+      await this.#answerPart(wave.filter((member) => earlier.has(member)))
+      await this.#answerPart([...failures, ...wave.filter((member) => !earlier.has(member) && !hasFailed(member))])
+    }
+    // A shield decides what to undo, so it comes after the answers.
+    if (this.#heldShields.releaseDue()) {
+      this.#watch.noteAnswer()
+      await afterMicrotasks()
+    }
+    this.answering = undefined
+  }
+
+  /** Refuses a race whose loser was ahead, and has lost only because its next step had to wait for this wave. */
+  async #answerRace(byEnd: readonly Member[]): Promise<void> {
+    const doubtful: DecidedRace[] = []
+    let delayed: Member | undefined
+    for (const member of byEnd) {
+      delayed = this.group?.members[0]
+      await this.#answerPart([member])
+      if (delayed !== undefined) doubtful.push(...this.#watch.decidedRaces)
+    }
+    const unfair = doubtful.filter(({ hasDroppedLoser }) => hasDroppedLoser())
+    const mayBeUnfair = delayed !== undefined && this.#watch.customRaces.isOpen
+    if (unfair.length === 0 && !mayBeUnfair) return
+    const { name, site } = delayed!.code
+    const text = `has delayed the step '${name}'${showCallSite(site)} until the end of a race, which its branch may have lost for that reason: ${RACE_CURE}`
+    // Libraries race whole functions to limit how many run. Any winner is right then.
+    if (unfair.some(({ isWonByStep }) => isWonByStep)) await this.#host.misfit(`it ${text}`)
+    else this.#host.warn(text)
+  }
+
+  async #answerPart(part: readonly Member[]): Promise<void> {
+    if (part.length === 0) return
+    this.#watch.noteAnswer()
+    for (const { answer, ending } of part) answer(ending!)
+    await afterMicrotasks()
+  }
+
+  /** Only release 0.6.0 leaves a wave unmarked that has both successes and failures. */
+  #answerUnmarked(wave: readonly Member[]): void {
+    const successes = wave.filter((member) => !hasFailed(member))
+    for (const member of wave.filter(hasFailed)) this.#heldFailures.push(member)
+    this.#answerAtOnce(successes.length > 0 ? successes : this.#heldFailures.splice(0))
+  }
+
+  #answerAtOnce(members: readonly Member[]): void {
+    this.#watch.noteAnswer()
+    for (const member of members) {
+      this.#host.onAnswer(member)
+      member.answer(member.ending!)
+    }
+  }
+
+  get #hasShieldInBranch(): boolean {
+    return this.#heldShields.size > 0 && this.#watch.awaitsAllBranches
+  }
+
+  get #holdsAny(): boolean {
+    return this.#heldFailures.length + this.#heldShields.size > 0
+  }
+
+  async #releaseUnlessStepsFollow(): Promise<void> {
+    const turn = ++this.#releases
+    while (this.#holdsAny) {
+      await nextTurn()
+      if (turn !== this.#releases || this.group !== undefined) return
+      this.#releaseNext()
+    }
+  }
+
+  /** Shields go first, because a failure may lead to a `catch` around them. */
+  #releaseNext(): void {
+    if (this.#heldShields.size === 0) return this.#answerAtOnce(this.#heldFailures.splice(0))
+    this.#watch.noteAnswer()
+    this.#heldShields.releaseNext()
+  }
+}
+
+/** Whether a step has ended after the journal's order mark. */
+function isMarked({ ending }: Member): boolean {
+  return ending?.position !== undefined
+}
+
+function isInRace({ ending }: Member): boolean {
+  return ending?.group?.[3] === true
+}
+
+function isCancellable(member: Member): boolean {
+  return member.ending === undefined && !isShielded(member)
+}

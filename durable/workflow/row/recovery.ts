@@ -1,0 +1,96 @@
+// Finds another driver for a run whose own is gone, silent, stopping, or has code that does not fit.
+import { DRIVER_SILENCE_MS } from '../../routing/liveness.ts'
+import { isSameReplica, type ReplicaId } from '../../routing/replica-id.ts'
+import { waitsInVain } from '../format/changes.ts'
+import type { Assignment, Fence } from '../format/operation-types.ts'
+import { drivenRun } from './operations.ts'
+import { retryStuck } from './requests.ts'
+import { DOUBT_CHECK_MS, type RunRow, STUCK_RETRY_MS } from './run-row.ts'
+import { isDrivenBy, isDelayed, isOpen, type Run, type RunningRun } from '../format/run.ts'
+import { isSuspect, STUCK_AFTER_CRASHES } from '../format/suspects.ts'
+
+/** The replicas that a run remembers not to fit. */
+const MAX_MISFITS = 256
+
+/** Deletes an expired run, tries a stuck one again, or checks the driver. `settle` then sees to the waits and deadlines. */
+export function onTimer(row: RunRow): void {
+  const { run } = row
+  if (isDelayed(run) && row.now >= run.wait!.until) return row.wake()
+  if (row.now < run.checkAt) return
+  if (!isOpen(run)) row.delete()
+  else if (run.status === 'stuck') retryStuck(row)
+  else check(row)
+}
+
+/** Makes sure that a run which can go on has a driver. */
+export function check(row: RunRow): void {
+  const { run, host, kind, self } = row
+  if (run.status === 'stuck' && run.misfits.length > 0 && host.chooseDriver(kind, self.key, run, false)) row.wake()
+  else if (waitsInVain(row.definition, run)) row.wake()
+  else if (run.status === 'running') checkDriver(row, run)
+}
+
+/** A replica that stops as planned gives its run up. */
+export function leave(row: RunRow, fence: Fence): void {
+  if (drivenRun(row, fence) === undefined) return
+  row.run.stops += 1
+  row.wake()
+  row.doubtDriver()
+}
+
+/** Passes a run to the next replica. If none is left, the run is stuck, and this returns true. */
+export function misfit(row: RunRow, fence: Fence, problem: string): boolean {
+  const { run, host, kind, self } = row
+  // The code can make a mistake after the run has begun to wait.
+  const isWaiting = run.status === 'waiting' && run.id === fence.id && run.progress === fence.progress
+  if (!isWaiting && drivenRun(row, fence) === undefined) return false
+  // A dispatcher sends a run back to a misfit only if it has no other replica.
+  const isRepeat = run.misfits.some((replica) => isSameReplica(replica, host.replica))
+  if (!isRepeat) run.misfits = [...run.misfits, host.replica].slice(-MAX_MISFITS)
+  if (isWaiting || isRepeat || !host.chooseDriver(kind, self.key, run, false)) row.markStuck(problem, STUCK_RETRY_MS)
+  else row.wake()
+  row.doubtDriver()
+  return run.status === 'stuck'
+}
+
+/** Changes the row, so that a takeover which was decided before is refused. A suspect's turn begins with this. */
+export function confirm(row: RunRow, fence: Fence): boolean {
+  const run = drivenRun(row, fence)
+  if (run === undefined) return false
+  run.wakes += 1
+  if (isSuspect(run)) run.isBeingTried = true
+  return true
+}
+
+/** Gives a run another driver, unless it seems to cause the loss of its replicas. It is then stuck, and this returns why. */
+export function takeOver(row: RunRow, seen: Assignment): string | void {
+  const { run } = row
+  const isUnchanged = run.id === seen.id && run.progress === seen.progress && run.wakes === seen.wakes
+  if (!isUnchanged || !isDrivenBy(run, seen.driver)) return
+  // A suspect that was still waiting for its turn cannot have caused it.
+  if (isSuspect(run) && run.isBeingTried !== true) return row.wake()
+  run.crashes += 1
+  if (run.crashes < STUCK_AFTER_CRASHES) return row.wake()
+  run.misfits = []
+  const problem = `its replica has ended or fallen silent ${run.crashes} times in a row, which its next step may cause: correct that step and use 'greenroom runs retry', or cancel the run`
+  row.markStuck(problem, STUCK_RETRY_MS)
+  return problem
+}
+
+export function assignmentOf({ id, progress, wakes }: Run, driver: ReplicaId): Assignment {
+  return { id, progress, wakes, driver }
+}
+
+function checkDriver(row: RunRow, run: RunningRun): void {
+  const { host, kind, self } = row
+  if (run.driver === undefined || host.isTooOld(kind, run.driver, run)) return row.wake()
+  // Another replica has handed the run over, without knowing this one's limits or room.
+  const isHandedOver = isDrivenBy(run, host.replica) && run.slot === undefined && !host.isActive(row.path)
+  if (isHandedOver && !row.queue.worker.admit(row.path)) return row.enqueue()
+  const silentMs = host.silenceOf(kind, run.driver)
+  if (silentMs >= DRIVER_SILENCE_MS) host.takeOverIfLost(kind, self.key, assignmentOf(run, run.driver))
+  // The commit reminds the driver's replica, which may have missed the first one.
+  else run.wakes += 1
+  if (silentMs === 0) row.checkLater()
+  else run.checkAt = row.now + DOUBT_CHECK_MS
+}
