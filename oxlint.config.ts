@@ -1,5 +1,4 @@
-import { defineConfig } from 'oxlint'
-import { forbid, forbiddenIn, IMPORT_ORDER, restrictImports } from './scripts/import-order.ts'
+import { defineConfig, type OxlintOverride } from 'oxlint'
 
 const CLOCK = "The core's only clock is its argument `now`."
 const RANDOM = "The core's only randomness is its argument `rng`."
@@ -17,6 +16,21 @@ const IMPURE = {
 /** `npm test` leaves the rules that need types to CI, because they take most of the time. */
 const typeAware = process.env['LINT_WITHOUT_TYPES'] === undefined
 
+const VALIBOT = { regex: '^valibot$', message: 'Use node/input/shapes.ts, which bounds the work on refused values.' }
+
+/** Forbids relative imports from these top folders. */
+function forbid(folders: readonly string[], message: string): object {
+  return { regex: `^(\\.\\./)+(${folders.join('|')})(/|\\.ts$)`, message }
+}
+
+/** A later override replaces an earlier one's patterns. */
+function restrictImports(files: string, patterns: readonly object[]): OxlintOverride {
+  return {
+    files: [files],
+    rules: { 'no-restricted-imports': ['error', { patterns: [...patterns, VALIBOT] }] },
+  } as OxlintOverride
+}
+
 export default defineConfig({
   plugins: ['eslint', 'typescript', 'unicorn', 'oxc', 'import', 'promise', 'vitest'],
   jsPlugins: ['./scripts/lint-plugin.ts'],
@@ -29,6 +43,7 @@ export default defineConfig({
     'typescript/no-misused-promises': 'error',
     'typescript/no-explicit-any': 'error',
     'typescript/consistent-type-imports': 'error',
+    'greenroom/import-order': 'error',
     'greenroom/one-effect': 'error',
     'import/no-cycle': ['error', { ignoreTypes: false }],
     'no-unused-vars': ['error', { argsIgnorePattern: '^_', varsIgnorePattern: '^_' }],
@@ -36,7 +51,7 @@ export default defineConfig({
     'vitest/require-mock-type-parameters': 'off',
   },
   overrides: [
-    ...IMPORT_ORDER,
+    restrictImports('**', []),
     restrictImports('web/**', [
       { regex: '^node:', message: 'web/ runs in browsers.' },
       forbid(
@@ -83,11 +98,10 @@ export default defineConfig({
       ),
     ]),
     restrictImports('examples/in-clone/*', []),
-    { files: ['test/**'], rules: { 'greenroom/scaled-timeouts': 'error' } },
+    { files: ['test/**'], rules: { 'greenroom/scaled-timeouts': 'error', 'no-restricted-imports': 'off' } },
     // A fixture may run outside the checkout. Calls have a deprecated option that is named `timeout`.
     { files: ['test/**/fixtures/**', 'test/deprecated.test.ts'], rules: { 'greenroom/scaled-timeouts': 'off' } },
     restrictImports('discovery/core/**', [
-      ...forbiddenIn('discovery/core'),
       forbid(['rpc'], 'The pure core knows no calls.'),
       {
         regex: '^[^.]',

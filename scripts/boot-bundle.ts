@@ -23,8 +23,6 @@ const LIBRARY = [
 ]
 /** The command's entry point. Its lazy imports become separate files. */
 const COMMAND = 'cli/main'
-/** The command's own modules, and those that features add to it. */
-const OF_COMMAND = /^[\\/]((features|patterns|durable|deploy)[\\/](.+[\\/])?)?cli[\\/]/
 
 /** Written after the chunks, so they would overwrite a chunk whose module has the same name. */
 const OWN_FILES = new Set([LOADER, TRACED, 'boot.mjs', 'bundled.mjs', 'library.mjs', 'link.mjs'])
@@ -39,9 +37,9 @@ const OF_NETWORKS =
  * @param to the output folder
  */
 export async function writeBootBundle(from: string, extension: '.ts' | '.js', to: string): Promise<void> {
-  const modules = LIBRARY.flatMap((pattern) => globSync(`${pattern}${extension}`, { cwd: from }))
-    .map((file) => file.slice(0, -extension.length).replaceAll('\\', '/'))
-    .filter((name) => !OF_COMMAND.test(`/${name}`))
+  const modules = LIBRARY.flatMap((pattern) => globSync(`${pattern}${extension}`, { cwd: from })).map((file) =>
+    file.slice(0, -extension.length).replaceAll('\\', '/'),
+  )
   const sources = realpathSync(from)
   // A checkout's bundle is made anew after each change, and lies elsewhere.
   const isPackaged = dirname(to) === resolve(from)
@@ -91,8 +89,7 @@ async function writeChunks(
   to: string,
 ): Promise<string[]> {
   const fileOf = (name: string): string => join(library.root, name + extension)
-  const ofCommand = (id: string): boolean =>
-    id.startsWith(library.root) && OF_COMMAND.test(id.slice(library.root.length))
+  const ofCommand = (id: string): boolean => id.startsWith(join(library.root, 'cli', sep))
   const bundle = await rolldown({
     input: Object.fromEntries(names.filter((name) => !library.has(fileOf(name))).map((name) => [name, fileOf(name)])),
     platform: 'node',

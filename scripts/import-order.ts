@@ -1,17 +1,11 @@
-// The order in which folders may import each other, as lint rules.
-import { readdirSync } from 'node:fs'
-import { posix } from 'node:path'
-import type { OxlintOverride } from 'oxlint'
+// The order in which folders may import each other, as a lint rule.
+import { extname, join, relative, sep } from 'node:path'
 
 /** From the lowest up. A folder imports only from those before it. Folders in one inner list may import each other. */
 type Order = readonly (string | readonly string[])[]
 
-interface Pattern {
-  readonly regex: string
-  readonly message: string
-}
-
 const LAYERS: Order = [
+  'node_modules',
   'node',
   'rpc',
   'discovery',
@@ -22,11 +16,17 @@ const LAYERS: Order = [
   'durable',
   'deploy',
   'startup',
+  'index.ts',
   'testing',
   'cli',
+  'web',
+  ['examples', 'bench', 'test', 'scripts'],
 ]
 
-/** A sub-folder that is not listed, such as a new feature's, comes last, and imports no other such folder. */
+/**
+ * A sub-folder that is not listed, such as a new feature's, comes last, and imports no other such folder.
+ * A file that is not listed may import from any folder beside it, and be imported by any.
+ */
 const SUB_FOLDERS: Readonly<Record<string, Order>> = {
   node: ['errors', 'scopes', 'async', 'input', 'system', 'files', 'actor', 'history', 'network'],
   rpc: ['stats', 'codec', ['wire', 'flow', 'functions', 'access', 'streams'], 'guest', 'tracing', ['callee', 'caller']],
@@ -50,6 +50,19 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
   ],
   // No database imports another.
   'durable/store': [],
+  'durable/workflow': [
+    'format',
+    'once',
+    'replay',
+    'queue',
+    'row',
+    'read',
+    'inbox',
+    'retry',
+    'driver',
+    'check',
+    ['self-waits.ts', 'run-stats.ts', 'runs.ts', 'blocked-steps.ts', 'functions.ts'],
+  ],
   deploy: [
     'preload',
     ['policy', 'records'],
@@ -63,80 +76,69 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
     'proxy',
   ],
   startup: ['bundle', 'runtime', 'root', 'child'],
-  cli: ['kit', 'feature-views', 'nng', 'install', 'doctor', 'watch', 'dashboard', 'demo', ['commands', 'declare']],
+  cli: [
+    'kit',
+    'features',
+    'durable',
+    'deploy',
+    'feature-views',
+    'nng',
+    'install',
+    'doctor',
+    'watch',
+    'dashboard',
+    'demo',
+    ['commands', 'declare', 'program.ts'],
+    'main.ts',
+    'index.ts',
+  ],
   'cli/kit': ['output', 'input', 'subcommands', 'mesh', 'model', 'routes', 'views', 'page'],
 }
 
-const PROGRAMS = ['examples', 'bench', 'test', 'scripts']
+const ORDERS: Readonly<Record<string, Order>> = { '': LAYERS, ...SUB_FOLDERS }
 
-const VALIBOT = { regex: '^valibot$', message: 'Use node/input/shapes.ts, which bounds the work on refused values.' }
-const FEATURE_COMMANDS = { regex: '^\\.(.*/)cli/', message: "Only the command imports a feature's commands." }
-
-/** Forbids relative imports from these folders. */
-export function forbid(folders: readonly string[], message: string): Pattern {
-  return { regex: `^(\\.\\./)+(${folders.join('|')})(/|\\.ts$)`, message }
+interface Import {
+  readonly source?: { readonly value?: unknown } | null
 }
 
-function after(order: Order, folder: string): string[] {
-  return order.slice(order.findIndex((rank) => [rank].flat().includes(folder)) + 1).flat()
+interface RuleContext {
+  readonly cwd: string
+  readonly filename: string
+  report(problem: { node: Import; message: string }): void
 }
 
-/** The forbidden imports of a layer, such as `cli`, or of a folder in it, such as `cli/kit/input`. */
-export function forbiddenIn(path: string): Pattern[] {
-  const { dir: parent, base: folder } = posix.parse(path)
-  return parent === '' ? [higherLayers(folder)] : [...forbiddenIn(parent), ...laterSiblings(parent, folder)]
-}
-
-function higherLayers(layer: string): Pattern {
-  const higher = after(LAYERS, layer)
-  // The two highest layers may use the public names.
-  const index = higher.includes('testing') ? ['index'] : []
-  return forbid([...higher, ...index, 'web', ...PROGRAMS], `Layers, from the lowest: ${LAYERS.join(', ')}.`)
-}
-
-function laterSiblings(parent: string, folder: string): Pattern[] {
-  const order = SUB_FOLDERS[parent]!
-  const listed = order.flat()
-  const unlisted = subFoldersOf(parent).filter((name) => !listed.includes(name) && name !== folder)
-  const others = [...(listed.includes(folder) ? after(order, folder) : []), ...unlisted]
-  const ranks = [...listed, 'folders that do not import each other'].join(', ')
-  const message = `The order in ${parent}/ is: ${ranks}. It is set in scripts/import-order.ts.`
-  return others.length === 0 ? [] : [forbid(others, message)]
-}
-
-function subFoldersOf(parent: string): string[] {
-  const entries = readdirSync(new URL(`../${parent}/`, import.meta.url), { withFileTypes: true })
-  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name)
-}
-
-export function restrictImports(files: string, patterns: readonly object[]): OxlintOverride {
+/** Forbids a relative import from a later folder. */
+export function checkImportOrder(context: RuleContext): Record<string, (node: Import) => void> {
+  const partsOf = (path: string): string[] => relative(context.cwd, path).split(sep)
+  const check = (node: Import): void => {
+    const specifier = node.source?.value
+    if (typeof specifier !== 'string' || !specifier.startsWith('.')) return
+    const message = findViolation(partsOf(context.filename), partsOf(join(context.filename, '..', specifier)))
+    if (message !== undefined) context.report({ node, message })
+  }
   return {
-    files: [files],
-    rules: { 'no-restricted-imports': ['error', { patterns: [...patterns, VALIBOT] }] },
-  } as OxlintOverride
+    ImportDeclaration: check,
+    ImportExpression: check,
+    ExportNamedDeclaration: check,
+    ExportAllDeclaration: check,
+  }
 }
 
-/** A later override replaces an earlier one's patterns. */
-export const IMPORT_ORDER: readonly OxlintOverride[] = [
-  ...LAYERS.flat().map((layer) => restrictImports(`${layer}/**`, forbiddenIn(layer))),
-  ...Object.keys(SUB_FOLDERS)
-    .flatMap((parent) => subFoldersOf(parent).map((folder) => `${parent}/${folder}`))
-    .map((path) =>
-      restrictImports(`${path}/**`, [...forbiddenIn(path), ...(isInProgram(path) ? [] : [FEATURE_COMMANDS])]),
-    ),
-  // A feature's commands lie between the toolkit and the rest of the command.
-  restrictImports('{features,patterns,durable,deploy}/**/cli/**', [...forbiddenIn('cli'), beyondKit()]),
-]
-
-/** Whether a folder is a part of the command above its toolkit. */
-function isInProgram(path: string): boolean {
-  return path.startsWith('cli/') && !path.startsWith('cli/kit')
+/** Compares two paths in the folder where they part. */
+function findViolation(importer: readonly string[], imported: readonly string[]): string | undefined {
+  const depth = importer.findIndex((name, index) => name !== imported[index])
+  const parent = importer.slice(0, depth).join('/')
+  const order = ORDERS[parent]
+  if (order === undefined || mayImport(order, importer[depth] ?? '', imported[depth] ?? '')) return undefined
+  const ranks = [...order.flat(), 'folders that do not import each other'].join(', ')
+  return `The order in ${parent || '.'}/ is: ${ranks}. It is set in scripts/import-order.ts.`
 }
 
-function beyondKit(): Pattern {
-  const parts = [...subFoldersOf('cli').filter((name) => name !== 'kit'), 'index', 'main', 'program']
-  return forbid(
-    parts.map((name) => `cli/${name}`),
-    "A feature's commands use only cli/kit/, because the rest of cli/ imports them.",
-  )
+function mayImport(order: Order, importer: string, imported: string): boolean {
+  const rankOf = (name: string): number => order.findIndex((rank) => [rank].flat().includes(name))
+  const isListed = (name: string): boolean => rankOf(name) >= 0
+  const isUnlistedFile = (name: string): boolean => !isListed(name) && extname(name) !== ''
+  if (isUnlistedFile(importer) || isUnlistedFile(imported)) return true
+  if (!isListed(imported)) return false
+  return !isListed(importer) || rankOf(imported) <= rankOf(importer)
 }

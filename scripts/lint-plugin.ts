@@ -1,4 +1,5 @@
 // The project's own lint rules. oxlint.config.ts turns them on.
+import { checkImportOrder } from './import-order.ts'
 import { checkScaledTimeouts } from './lint-timeouts.ts'
 
 /** The part of a syntax tree's node that the rules read. */
@@ -36,5 +37,9 @@ function standsAlone(assignment: SyntaxNode): boolean {
 
 export default {
   meta: { name: 'greenroom' },
-  rules: { 'one-effect': { create: checkOneEffect }, 'scaled-timeouts': { create: checkScaledTimeouts } },
+  rules: {
+    'import-order': { create: checkImportOrder },
+    'one-effect': { create: checkOneEffect },
+    'scaled-timeouts': { create: checkScaledTimeouts },
+  },
 }

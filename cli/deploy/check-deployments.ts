@@ -1,7 +1,13 @@
 import type { MeshView } from '../kit/mesh/mesh-view.ts'
 import { showName, visible } from '../kit/output/text.ts'
 import { type Finding, note, ok, problem, warning } from '../kit/views/finding.ts'
-import { type DeploymentRow, deploymentRows, isChanging, isUnhealthy, showState } from '../../deploy/status/deployment-rows.ts'
+import {
+  type DeploymentRow,
+  deploymentRows,
+  isChanging,
+  isUnhealthy,
+  showState,
+} from '../../deploy/status/deployment-rows.ts'
 import { type DeploymentNote, deploymentNotes, problemsOf } from './deployment-notes.ts'
 import { readHosts } from '../../deploy/rollout/hosts.ts'
 import { RolloutError } from '../../deploy/rollout/rollout-error.ts'

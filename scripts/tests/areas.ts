@@ -11,8 +11,8 @@ export interface Area {
 
 export const AREAS: Readonly<Record<string, Area>> = {
   entities: {
-    tests: ['test/durable/', 'entit', 'package/released-work', 'package/tutorial'],
-    sources: ['durable/', 'store.ts', 'testing/store-contract/'],
+    tests: ['/durable/', 'entit', 'package/released-work', 'package/tutorial'],
+    sources: ['durable/', 'cli/durable/', 'store.ts', 'testing/store-contract/'],
     words: /\bentit(y|ies)|Entit(y|ies)|[wW]orkflow|--store\b|GREENROOM_STORE|\bstore: |('|greenroom )runs\b/,
   },
   deploy: {
@@ -29,7 +29,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'package/released-upgrades',
       'package/troubleshooting',
     ],
-    sources: ['deploy/', 'features/code/'],
+    sources: ['deploy/', 'features/code/', 'cli/deploy/', 'cli/features/code/'],
     words: /(?<!,)deploy|\bship|allowCode|allow-code|runProcess|deferReady/,
   },
   patterns: {
@@ -63,7 +63,13 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'package/chat-pages',
       'package/page-servers',
     ],
-    sources: ['features/gateway/', 'features/guest/', 'features/pages/', 'features/grant-admin/'],
+    sources: [
+      'features/gateway/',
+      'features/guest/',
+      'features/pages/',
+      'features/grant-admin/',
+      'cli/features/grant-admin/',
+    ],
     words: /[gG]uest|[gG]ateway|[gG]rant|machineId|acceptPages/,
   },
   web: { tests: ['test/web/', 'package/web'], sources: ['web/'], words: /(greenroom|dist)\/web/ },
@@ -74,6 +80,9 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'features/debug/',
       'features/chaos/',
       'features/metrics/',
+      'cli/features/history/',
+      'cli/features/debug/',
+      'cli/features/chaos/',
       'cli/dashboard/',
       'cli/demo/',
       'cli/watch/',

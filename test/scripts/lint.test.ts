@@ -55,22 +55,26 @@ test('lint refuses an import from a higher layer or sub-folder', () => {
     'nursery/process/type.ts': "export type { Drain } from '../runtime/drain.ts'",
     'nursery/spawn/lazy.ts': "export const load = () => import('../../features/hosting/hosting.ts')",
     'features/chaos/unlisted.ts': "export * from '../debug/feature.ts'",
-    'features/chaos/command.ts': "export * from './cli/declare.ts'",
-    'cli/features/chaos/program.ts': "export * from '../../../cli/commands/call.ts'",
+    'features/chaos/command.ts': "export * from '../../cli/features/chaos/declare.ts'",
+    'cli/features/chaos/program.ts': "export * from '../../commands/call.ts'",
     'durable/timers/higher.ts': "export * from '../replica/replica.ts'",
     'durable/store/sqlite/other.ts': "export * from '../postgres/pool.ts'",
     'durable/store/sqlite/higher.ts': "export * from '../../kind/kind.ts'",
     'cli/kit/output/higher.ts': "export * from '../mesh/with-mesh.ts'",
     'cli/kit/mesh/program.ts': "export * from '../../commands/call.ts'",
-    'cli/kit/views/feature.ts': "export * from '../../../durable/cli/view.ts'",
+    'cli/kit/views/feature.ts': "export * from '../../durable/view.ts'",
+    'durable/workflow/queue/higher.ts': "export * from '../row/run-row.ts'",
+    'durable/workflow/driver/top.ts': "export * from '../runs.ts'",
+    'patterns/pool/public.ts': "export * from '../../index.ts'",
     'rpc/wire/shape.ts': "export * from 'valibot'",
   }
   const downwards = {
     'nursery/runtime/lower.ts': "export * from '../process/children.ts'",
     'features/chaos/listed.ts': "export * from '../observer/follow-mesh.ts'",
-    'cli/features/chaos/declare.ts': "export * from '../../../cli/kit/io.ts'",
+    'cli/features/chaos/declare.ts': "export * from '../../kit/io.ts'",
+    'cli/kit/views/library.ts': "export * from '../../../durable/feature.ts'",
     'durable/workflow/lower.ts': "export * from '../timers/timers.ts'",
-    'cli/commands/feature.ts': "export * from '../../cli/durable/view.ts'",
+    'cli/commands/feature.ts': "export * from '../durable/view.ts'",
   }
   expect(refused({ ...upwards, ...downwards })).toEqual(Object.keys(upwards))
 })

@@ -1,4 +1,8 @@
 // The stored format of a queue. The runs that wait or hold a slot are not listed here, but found by their fields.
+import { QUEUE_PREFIX } from '../../kind/run-names.ts'
+
+export const WINDOW_KEY = `${QUEUE_PREFIX}.window`
+export const PAUSES_KEY = `${QUEUE_PREFIX}.pauses`
 
 /** A request that may have got a slot, although its run is not known to be running, or to have spent its token. */
 export type WindowEntry = readonly [key: string, id: string, tenantOfToken?: string]

@@ -80,3 +80,6 @@ export function ticketOf({ isDispatched, order, ticket }: Run): number {
 function priorityOf({ isDispatched, priority = 0 }: Run): number {
   return isDispatched === true ? priority : 0
 }
+
+/** Whether a slot comes with a token, which lets one step count against the rates. Without rates none is needed. */
+export type TokenGrant = 'token' | 'noToken' | 'noRates'

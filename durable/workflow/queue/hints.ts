@@ -3,13 +3,10 @@ import { InvalidArgument } from '../../../node/errors/errors.ts'
 import * as v from '../../../node/input/shapes.ts'
 import type { StartOrder } from '../../kind/run-requests.ts'
 import { isTenantKey } from '../format/placement.ts'
-import type { SlotRequest } from '../format/slot-request.ts'
+import type { SlotRequest, TokenGrant } from '../format/slot-request.ts'
 
 /** Hints in one request. */
 export const MAX_SENT_HINTS = 1_000
-
-/** Whether a slot comes with a token, which lets one step count against the rates. Without rates none is needed. */
-export type TokenGrant = 'token' | 'noToken' | 'noRates'
 
 /** A slot for a run. `room` is what the dispatcher knows of the replica's. */
 export type Take = readonly [type: 'take', key: string, id: string, grant: TokenGrant, room: number]

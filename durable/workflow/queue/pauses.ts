@@ -8,7 +8,7 @@ import type { Receipt } from '../../transaction/call.ts'
 import { refOf } from '../format/local-calls.ts'
 import { tenantKey } from '../format/placement.ts'
 import type { QueueContext } from './queue-context.ts'
-import { PAUSES_KEY } from '../row/queue-row.ts'
+import { PAUSES_KEY } from '../format/queue-state.ts'
 import type { QueueState, StoredPauses } from '../format/queue-state.ts'
 
 /** How long a pause waits for each replica to confirm it. One that is silent finds it in the store. @limit Internal */

@@ -5,7 +5,7 @@ import { fromBytes, pathOf } from '../../store/format.ts'
 import { unpackCall } from '../../store/stored-call.ts'
 import { pageName } from '../../store/timer-names.ts'
 import type { QueueContext } from './queue-context.ts'
-import { WINDOW_KEY } from '../row/queue-row.ts'
+import { WINDOW_KEY } from '../format/queue-state.ts'
 import type { SpentToken, StoredWindow } from '../format/queue-state.ts'
 import { steadyTime } from './rates.ts'
 

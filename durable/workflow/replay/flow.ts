@@ -11,7 +11,13 @@ import { Branches, type Surroundings } from './branches.ts'
 import { currentSite, showCallSite } from '../format/call-site.ts'
 import { type Effects, valueOf } from './effects.ts'
 import { ErrorPlaces } from '../format/error-places.ts'
-import { encodeShown, readNurseryOptions, readReceiveOptions, readSignalNames, readWhen } from '../format/flow-arguments.ts'
+import {
+  encodeShown,
+  readNurseryOptions,
+  readReceiveOptions,
+  readSignalNames,
+  readWhen,
+} from '../format/flow-arguments.ts'
 import { logForUsers } from '../format/for-users.ts'
 import { encodeValue, type Ending, type Journal } from '../format/journal.ts'
 import { NurseryBlock } from './nursery-block.ts'

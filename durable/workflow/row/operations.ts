@@ -9,7 +9,15 @@ import { cancelOf, cancelOfChildren, isCancelled } from '../format/cancels.ts'
 import { slowCaughtCancels } from './caught-cancels.ts'
 import { isReady, overdueAround } from '../format/deadlines.ts'
 import { encodeValue, type OperationEntry, ORDER_MARK, shieldField } from '../format/journal.ts'
-import type { Advance, Fence, Finish, Operation, StartOperation, StepOperation, StepResult } from '../format/operation-types.ts'
+import type {
+  Advance,
+  Fence,
+  Finish,
+  Operation,
+  StartOperation,
+  StepOperation,
+  StepResult,
+} from '../format/operation-types.ts'
 import { needsToken } from '../format/slot-request.ts'
 import { restartRun } from './restart.ts'
 import type { ChildRetry } from '../format/retry-types.ts'

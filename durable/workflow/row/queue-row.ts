@@ -1,14 +1,10 @@
 // The rows of a queue, and the handlers of their messages. They are of the workflow's own kind, under reserved keys.
 import { InvalidArgument, LimitExceeded } from '../../../node/errors/errors.ts'
-import { QUEUE_PREFIX } from '../../kind/run-names.ts'
 import { pageName } from '../../store/timer-names.ts'
 import { Transaction } from '../../transaction/transaction.ts'
 import { asRun } from '../format/run.ts'
 import { WorkflowRow } from './workflow-row.ts'
 import type { OldQueue, OldRequest, QueueState, SpentToken, StoredWindow } from '../format/queue-state.ts'
-
-export const WINDOW_KEY = `${QUEUE_PREFIX}.window`
-export const PAUSES_KEY = `${QUEUE_PREFIX}.pauses`
 
 /** The paused tenants of one workflow, and their names in UTF-8. @limit Workflows, with MAX_PAUSED_BYTES */
 const MAX_PAUSED_TENANTS = 10_000

@@ -1,7 +1,7 @@
 // The handlers by which a run gets its slot, or surely does not.
 import type { RunRow } from './run-row.ts'
 import { isDrivenBy, slotOf } from '../format/run.ts'
-import type { TokenGrant } from '../queue/hints.ts'
+import type { TokenGrant } from '../format/slot-request.ts'
 import { isPlaced, place, type Placement } from '../format/placement.ts'
 
 /** Makes a run go on at this replica. If other code has placed it, the caller must repeat this with a placement. */

@@ -7,7 +7,8 @@ import { Transaction } from '../../transaction/transaction.ts'
 import type { LoadTimer } from '../format/journal.ts'
 import type { ArgumentsOf, MessageName } from '../format/messages.ts'
 import type { Assignment } from '../format/operation-types.ts'
-import type { Report, TokenGrant } from '../queue/hints.ts'
+import type { TokenGrant } from '../format/slot-request.ts'
+import type { Report } from '../queue/hints.ts'
 import { asRun, type Run, RUN_VERSION } from '../format/run.ts'
 
 /** What a transaction needs of its workflow's queue. queue/worker.ts explains the methods. */
