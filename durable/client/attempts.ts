@@ -102,7 +102,7 @@ export class Attempts {
   }
 
   /** Counts an earlier attempt whose outcome is unknown. */
-  noteUnanswered(): void {
+  countUnanswered(): void {
     this.#mayHaveRun = true
   }
 
@@ -113,7 +113,7 @@ export class Attempts {
     if (error instanceof ActorDied) this.#scope.throwIfCancelled()
     if (this.#scope.cancelled || !(isReplicaLost(error) || wasRefused(error))) throw error
     this.#pass(replica, error as Error)
-    if (refusesFunction(error)) this.#noteLack(replica, error)
+    if (refusesFunction(error)) this.#excludeReplica(replica, error)
   }
 
   /** Passes over a replica whose store or code is at fault. Throws if another will not do better. */
@@ -131,7 +131,7 @@ export class Attempts {
     if (code === 'CLOSED') {
       const closed = new NotGranted(undefined, message)
       this.#pass(replica, closed)
-      return this.#noteLack(replica, closed)
+      return this.#excludeReplica(replica, closed)
     }
     if (code !== 'STATE_TOO_NEW')
       throw new ProtocolError(`${replica.portal.name} does not serve ${this.#functionId} as an entity`)
@@ -207,7 +207,7 @@ export class Attempts {
   }
 
   /** Remembers that a replica does not serve this call. Throws once none does. */
-  #noteLack(replica: Member, error: unknown): void {
+  #excludeReplica(replica: Member, error: unknown): void {
     replica.refused(this.#functionId)
     // A replica that has refused an earlier call may have granted the right since.
     const hasRefused = (one: Member): boolean => one.lacks(this.#functionId) && this.#passed!.has(one)

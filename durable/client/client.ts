@@ -38,7 +38,7 @@ import { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { pack, pathOf } from '../store/format.ts'
 import { StoreFailed } from '../store/store.ts'
 import { newId, Turn } from '../transaction/turn.ts'
-import { noteSelfWait } from '../workflow/self-waits.ts'
+import { trackSelfWait } from '../workflow/self-waits.ts'
 import { Attempts, purposeOf } from './attempts.ts'
 import { routed } from './choose-view.ts'
 import { CallWindow } from './call-window.ts'
@@ -109,7 +109,7 @@ export class EntityClient {
     const parent = Turn.current()
     const id = options.id ?? (options.fresh === true ? undefined : parent?.idOf(target.path, name, args))
     const requests = parent?.of.step
-    const step = id === undefined ? undefined : requests?.noteCall(target.path, name, id)
+    const step = id === undefined ? undefined : requests?.countCall(target.path, name, id)
     const starter = this.starterOf(target.kind, name)
     const send = (startOrder?: StartOrder): Promise<unknown> =>
       this.call(target, { name, args, parent, id, step, starter, startOrder }, options)
@@ -148,7 +148,7 @@ export class EntityClient {
     let round = 0
     let expires = unanswered?.expires ?? 0
     let isRepeat = unanswered !== undefined
-    if (isRepeat) attempts.noteUnanswered()
+    if (isRepeat) attempts.countUnanswered()
     let { order } = options
     parent?.waits.push(path)
     try {
@@ -251,7 +251,7 @@ export class EntityClient {
       changed.notify()
     }
     const following = this.#follow(watched, scope, keepNewest).catch((error: unknown) => finish({ error }))
-    noteSelfWait(this.#runtime, watched.kind, watched.key, following)
+    trackSelfWait(this.#runtime, watched.kind, watched.key, following)
     try {
       for (;;) {
         await changed.until(() => newest !== undefined || end !== undefined)

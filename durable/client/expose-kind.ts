@@ -2,10 +2,10 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
-import { noteServedKey } from '../../rpc/callee/task.ts'
+import { setServedKey } from '../../rpc/callee/task.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { type AnyFunction, durableFunctions, expose, type ExposedModule } from '../../rpc/functions/exposed.ts'
-import { installCopy, keepsServedCopy, noteCopy } from '../../rpc/functions/module-copies.ts'
+import { installCopy, keepsServedCopy, recordCopy } from '../../rpc/functions/module-copies.ts'
 import { COUNT_OPTIONS, LIST_OPTIONS, readAddress, readEraseOptions, REQUEST_OPTIONS } from '../kind/address.ts'
 import { checkFilter } from '../kind/check-filter.ts'
 import { type Kind, kinds } from '../kind/kind.ts'
@@ -47,7 +47,7 @@ export function exposeKind(kind: Kind, more: Readonly<Record<string, AnyFunction
   for (const name of Object.keys(functions)) durableFunctions.add(`${kind.name}#${name}`)
   const module = { ...exposed }
   installKind(kind)
-  noteCopy(module, () => {
+  recordCopy(module, () => {
     installCopy(exposed)
     installKind(kind)
   })
@@ -141,7 +141,7 @@ async function* serveList(kind: Kind, routed: unknown, choicesTag?: string): Asy
 export function handleOf(kind: Kind, to: unknown): Handle<unknown> {
   refuseUser()
   const { key, ...options } = readAddress(to)
-  noteServedKey(key)
+  setServedKey(key)
   return new Handle(kind, key, { ...NO_OPTIONS, ...options })
 }
 

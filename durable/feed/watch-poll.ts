@@ -50,7 +50,7 @@ export class WatchPoll {
     this.#unchecked.delete(path)
   }
 
-  noteReplicasChanged(): void {
+  onReplicasChanged(): void {
     this.#settlingPolls = SETTLING_POLLS
   }
 

@@ -102,20 +102,20 @@ export class Watches {
   }
 
   /** Shows a commit of this replica to the key's watchers, here and at its usual replica. */
-  noteCommit(path: string): void {
+  publish(path: string): void {
     this.refresh(path)
     this.#notices.tell(path)
   }
 
-  /** Like {@link noteCommit}, for one of many commits in a row, such as a run's steps. Those of a moment share a load. */
-  noteCommitSoon(path: string): void {
+  /** Like {@link publish}, for one of many commits in a row, such as a run's steps. Those of a moment share a load. */
+  publishSoon(path: string): void {
     const watched = this.#watched.get(path)
     if (watched !== undefined) watched.timer ??= setTimeout(() => this.refresh(path), COALESCE_MS).unref()
     this.#notices.tell(path)
   }
 
-  noteReplicasChanged(): void {
-    this.#poll.noteReplicasChanged()
+  onReplicasChanged(): void {
+    this.#poll.onReplicasChanged()
   }
 
   /** Ends streams, which their callers then open elsewhere. */

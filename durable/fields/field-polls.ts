@@ -26,7 +26,7 @@ export function startFieldPolls(scope: CancelScope, store: Store, upkeeps: Reado
 async function followDeclarations(store: Store, upkeeps: ReadonlyMap<string, FieldUpkeep>): Promise<void> {
   const wanted = [...upkeeps.keys()].map((kind) => ({ path: declarationPath(kind), skipsState: true }))
   const rows = await Array.fromAsync(loadEach(store, wanted))
-  for (const [at, upkeep] of [...upkeeps.values()].entries()) upkeep.noteStoreChange(rows[at]!.rev)
+  for (const [at, upkeep] of [...upkeeps.values()].entries()) upkeep.onStoreChange(rows[at]!.rev)
 }
 
 async function followStaleRows(store: Store, upkeeps: ReadonlyMap<string, FieldUpkeep>): Promise<void> {

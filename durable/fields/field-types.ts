@@ -28,7 +28,7 @@ export class FieldTypes {
   }
 
   note(values: FieldValues): void {
-    for (const name of this.#fields.names) this.#noteType(name, values[name]![0]!)
+    for (const name of this.#fields.names) this.#recordType(name, values[name]![0]!)
   }
 
   /** Returns the declaration with what this replica knows. */
@@ -64,7 +64,7 @@ export class FieldTypes {
       if (types.size < 2) continue
       let present = ''
       for (const type of types) if (await this.#hasRowOfType(store, version, name, type)) present += type
-      for (const type of present) this.#noteType(name, type)
+      for (const type of present) this.#recordType(name, type)
       const absent = without(declared, present)
       if (absent !== '') removed.set(name, absent)
     }
@@ -73,7 +73,7 @@ export class FieldTypes {
     if (removed.size > 0) this.#onChange()
   }
 
-  #noteType(name: string, type: string): void {
+  #recordType(name: string, type: string): void {
     if (type === NULL_TEXT || this.#declared.get(name)?.includes(type) === true) return
     const added = this.#added.get(name) ?? ''
     if (added.includes(type)) return

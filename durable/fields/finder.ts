@@ -94,7 +94,7 @@ export class Finder {
   async *#staleMatches(query: Query, stale: readonly string[]): AsyncGenerator<FoundRow> {
     if (stale.length === 0) return
     const upkeep = this.upkeep!
-    upkeep.noteStale()
+    upkeep.onStaleRows()
     if (stale.length >= STORE_PAGE)
       throw new QueryRefused({ code: 'FIELDS_STALE', message: await this.#ask(upkeep.describeWait()) })
     const rows = loadRows(

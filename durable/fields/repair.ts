@@ -25,17 +25,17 @@ export class Repair {
   warning: string | undefined
   readonly #store: Store
   readonly #fields: KindFields
-  readonly #noteTypes: (values: FieldValues) => void
+  readonly #recordTypes: (values: FieldValues) => void
   #progress: { readonly text: Promise<string>; until: number } | undefined
   #isLong = false
   /** By `performance.now()`. */
   #restsUntil = 0
   #failure: string | undefined
 
-  constructor(store: Store, fields: KindFields, noteTypes: (values: FieldValues) => void) {
+  constructor(store: Store, fields: KindFields, recordTypes: (values: FieldValues) => void) {
     this.#store = store
     this.#fields = fields
-    this.#noteTypes = noteTypes
+    this.#recordTypes = recordTypes
   }
 
   /** Lets the next step look at once, because rows are known to be stale. */
@@ -86,7 +86,7 @@ export class Repair {
         continue
       }
       const { values } = computed
-      this.#noteTypes(values)
+      this.#recordTypes(values)
       unwritten.push({ path: row.path, rev: row.rev, fields: { version, values } })
       repaired += 1
       length += lengthOf(values)

@@ -93,7 +93,7 @@ export class FieldUpkeep {
   }
 
   /** Another replica may have taken this one for gone while its `setup` ran. */
-  noteJoined(): void {
+  onJoined(): void {
     this.#hasJoined = true
     this.#mustClaim = true
     if (canQuery(this.#store)) this.#declaring.wake()
@@ -116,7 +116,7 @@ export class FieldUpkeep {
   }
 
   /** A poll has found that some row may have changed. @param declaredRev the declaration's revision now */
-  noteStoreChange(declaredRev: number): void {
+  onStoreChange(declaredRev: number): void {
     if (declaredRev !== this.#declaredRev) this.#declaring.wake()
     if (this.#types.needsReview) this.#reviews.wake()
   }
@@ -127,7 +127,7 @@ export class FieldUpkeep {
   }
 
   /** A query has met stale rows. */
-  noteStale(): void {
+  onStaleRows(): void {
     this.#repair.endRest()
     this.#repairs.wake()
   }
@@ -198,7 +198,7 @@ export class FieldUpkeep {
     this.#mustClaim = false
     if (!isNew || !this.isOwner) return
     void this.#layouts.run()
-    this.noteStale()
+    this.onStaleRows()
     this.#reviews.wake()
   }
 

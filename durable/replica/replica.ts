@@ -7,7 +7,7 @@ import { describeError, GreenroomError, InvalidArgument, LimitExceeded, showActo
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
-import { noteServedKey } from '../../rpc/callee/task.ts'
+import { setServedKey } from '../../rpc/callee/task.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import { ChangeNotices } from '../feed/change-notices.ts'
 import type { Presence } from '../feed/presence.ts'
@@ -135,10 +135,10 @@ export class Replica {
       store,
       committed: (write, sentAt, run) => {
         // A hold changes only the revision.
-        if (write.rev !== write.base && !isMarked(write.rev)) this.#noteCommit(write, sentAt, run)
+        if (write.rev !== write.base && !isMarked(write.rev)) this.#onCommit(write, sentAt, run)
         this.#timers.followCommit(write)
       },
-      refused: (write, refusal) => this.#runs?.noteRefusal(write, refusal),
+      refused: (write, refusal) => this.#runs?.onRefusal(write, refusal),
       checkTarget: (kind) => this.#requireSameStore(kind),
       now: () => replicaStore.clock.now(),
       fieldsOf: (kind, path, state) => {
@@ -215,7 +215,7 @@ export class Replica {
     this.#timers.start()
     this.#runs?.start()
     this.#inbox?.start(names.filter((name) => kinds.get(name)!.workflow !== undefined))
-    for (const upkeep of this.#upkeeps.values()) upkeep.noteJoined()
+    for (const upkeep of this.#upkeeps.values()) upkeep.onJoined()
     for (const scheduler of this.#schedulers) scheduler.start({ scope, store: this.#store, timers: this.#timers })
   }
 
@@ -224,7 +224,7 @@ export class Replica {
     checkEnvelope(envelope)
     const call = callOf(kind, name, envelope, args, currentUser())
     const { key, user, lastRun, isRepeat, receipt } = call
-    noteServedKey(key)
+    setServedKey(key)
     const { purger } = this.#replicaStore
     const unreadable = lastRun > purger.now() + MAX_EXPIRY_MS ? await this.#checkLateExpiry(lastRun) : undefined
     if (unreadable !== undefined) return unreadable
@@ -241,7 +241,7 @@ export class Replica {
       let reply = refusal ?? (await this.#calls.serve(checked instanceof Promise ? await checked : checked))
       if (name === 'start' && reply === STALE) reply = (await this.#catchUp(kind, key)) ?? STALE
       // An earlier attempt may have committed unnoticed, if the store's answer was lost.
-      if (isRepeat) this.#watches.noteCommit(call.path)
+      if (isRepeat) this.#watches.publish(call.path)
       if (isAnswer(reply) && reply[1] === true) this.#passStart(call)
       if (isAnswer(reply)) counts.succeeded += 1
       else if (FAILURES.has(reply.code) || reply === mismatch) counts.failed += 1
@@ -256,7 +256,7 @@ export class Replica {
 
   /** Returns the committed state. It does not wait for the key's running call. */
   async read(kind: Kind, key: unknown, choicesTag?: string): Promise<Reply> {
-    noteServedKey(key)
+    setServedKey(key)
     const user = currentUser()
     const refusal = this.#refuse(kind, user) ?? (await this.#catchUp(kind, key))
     if (refusal !== undefined) return refusal
@@ -271,7 +271,7 @@ export class Replica {
   }
 
   async *watch(kind: Kind, key: unknown): AsyncGenerator<Reply, void> {
-    noteServedKey(key)
+    setServedKey(key)
     const refusal = this.#refuse(kind) ?? (await this.#catchUp(kind, key))
     if (refusal !== undefined) yield refusal
     else if (!this.#runtime.drain.hasBegun) yield* this.#watches.watch(kind, pathOf(kind.name, key))
@@ -279,7 +279,7 @@ export class Replica {
 
   /** @param isForwarded whether another replica asks for a step that runs here, which a drain waits for anyway */
   async *follow(kind: Kind, key: unknown, user: string | undefined, isForwarded: boolean): AsyncGenerator<Reply, void> {
-    noteServedKey(key)
+    setServedKey(key)
     const ref = { kind, key: key as string, path: pathOf(kind.name, key) }
     const refusal = this.#refuse(kind, user) ?? (await this.#catchUp(kind, key))
     if (refusal !== undefined) yield refusal
@@ -344,10 +344,10 @@ export class Replica {
   }
 
   /** Forgets a row that was deleted in the store, and tells its watchers and its usual replica. */
-  noteDeleted(path: string): void {
+  evictDeleted(path: string): void {
     this.#calls.cache.take(path)
-    this.#watches.noteCommit(path)
-    this.#runs?.noteChange(path)
+    this.#watches.publish(path)
+    this.#runs?.onChange(path)
   }
 
   /** Whether the store has the mark that another replica has written. @throws StoreFailed */
@@ -369,7 +369,7 @@ export class Replica {
     for (const path of paths) {
       this.#calls.cache.take(path)
       this.#watches.refresh(path)
-      this.#runs?.noteChange(path)
+      this.#runs?.onChange(path)
     }
     return true
   }
@@ -498,10 +498,10 @@ export class Replica {
     await this.#runs?.drivers.untilIdle()
   }
 
-  #noteCommit(write: StoreWrite, sentAt: number, run: unknown): void {
-    const isMinor = this.#runs?.noteCommit(write, sentAt, run) === 'running'
-    if (isMinor) this.#watches.noteCommitSoon(write.path)
-    else this.#watches.noteCommit(write.path)
+  #onCommit(write: StoreWrite, sentAt: number, run: unknown): void {
+    const isMinor = this.#runs?.onCommit(write, sentAt, run) === 'running'
+    if (isMinor) this.#watches.publishSoon(write.path)
+    else this.#watches.publish(write.path)
   }
 
   #followReplicas(): void {
@@ -521,7 +521,7 @@ export class Replica {
         if (watched.kind !== kind) return false
         return message !== undefined || this.#directory.replicasOf(kind).choose(watched.key)?.record.peerId !== self.id
       })
-      this.#watches.noteReplicasChanged()
+      this.#watches.onReplicasChanged()
       this.#timers.wake()
     }
   }

@@ -70,7 +70,7 @@ export async function* serveErase(
   if (refusal !== undefined) return yield refusal
   recordAct(runtime, peer, undefined, `${kind}#$erase ${JSON.stringify(options)}`)
   try {
-    for await (const step of erase(replica.store, pathsToErase(kind, options), (path) => replica.noteDeleted(path)))
+    for await (const step of erase(replica.store, pathsToErase(kind, options), (path) => replica.evictDeleted(path)))
       yield [step]
     yield [null]
   } catch (error) {

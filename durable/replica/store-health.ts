@@ -102,8 +102,8 @@ export class StoreHealth {
     const probing = this.#probe()
     const outcome = await waitAtMost(STORE_PROBE_MS, probing, { scopes: [scope] })
     const hadProblem = this.problem !== undefined
-    if (outcome === true) this.#noteSuccess()
-    else this.#noteProblem(outcome ?? this.#describeSilence())
+    if (outcome === true) this.#recordSuccess()
+    else this.#recordProblem(outcome ?? this.#describeSilence())
     if (hadProblem !== (this.problem !== undefined)) onChange()
     // One test at a time, so that they do not pile up in a store that hangs.
     await untilCancelled(scope, probing)
@@ -145,7 +145,7 @@ export class StoreHealth {
     }
   }
 
-  #noteSuccess(): void {
+  #recordSuccess(): void {
     if (this.problem !== undefined) {
       areaLog('store').warn(`the store ${this.store.location} works again`)
       this.problem = undefined
@@ -157,7 +157,7 @@ export class StoreHealth {
     }
   }
 
-  #noteProblem(problem: string): void {
+  #recordProblem(problem: string): void {
     if (this.problem === undefined)
       areaLog('store').warn(`this replica leaves its calls and timers to others, if it can, because ${problem}`)
     this.problem = problem

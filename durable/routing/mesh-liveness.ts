@@ -34,7 +34,7 @@ export class MeshLiveness {
 
   start(): void {
     const unlisten = this.#runtime.discovery.onEvent((event) => {
-      if (event.type === 'down' && event.record.modules.some((name) => kinds.has(name))) this.#noteEnd(event.record)
+      if (event.type === 'down' && event.record.modules.some((name) => kinds.has(name))) this.#recordEnd(event.record)
     })
     this.#runtime.atEnd(unlisten)
   }
@@ -78,11 +78,11 @@ export class MeshLiveness {
     const { self, discovery } = this.#runtime
     if (peerId === self.id) return Infinity
     if (discovery.state.registry.get(peerId)?.inc === inc)
-      return this.probe(kind, { peerId }) ? this.#noteAnswer(peerId) : this.#noteSilence(peerId, performance.now())
+      return this.probe(kind, { peerId }) ? this.#recordAnswer(peerId) : this.#recordSilence(peerId, performance.now())
     const loss = this.#losses.get(peerId)
-    if (loss?.record.inc === inc) return this.#mayLive(loss.record) ? this.#noteSilence(peerId, loss.at) : Infinity
+    if (loss?.record.inc === inc) return this.#mayLive(loss.record) ? this.#recordSilence(peerId, loss.at) : Infinity
     if (!this.#mayBeNew(peerId, inc)) return Infinity
-    const unknownMs = this.#noteSilence(peerId, performance.now())
+    const unknownMs = this.#recordSilence(peerId, performance.now())
     return unknownMs < NEW_REPLICA_MS ? unknownMs : Infinity
   }
 
@@ -98,13 +98,13 @@ export class MeshLiveness {
     return root !== undefined && inc >= root.inc
   }
 
-  #noteAnswer(peerId: string): number {
+  #recordAnswer(peerId: string): number {
     this.#silences.delete(peerId)
     return 0
   }
 
   /** Returns how long the silence has lasted. */
-  #noteSilence(peerId: string, knownSince: number): number {
+  #recordSilence(peerId: string, knownSince: number): number {
     const now = performance.now()
     for (const [id, { askedAt }] of this.#silences) if (now - askedAt > FORGET_SILENCE_MS) this.#silences.delete(id)
     const since = Math.min(knownSince, this.#silences.get(peerId)?.since ?? now)
@@ -113,7 +113,7 @@ export class MeshLiveness {
   }
 
   /** Records whether a replica that has gone down is lost. One that has left, or whose parent has seen it exit, is not lost. */
-  #noteEnd(record: ActorRecord): void {
+  #recordEnd(record: ActorRecord): void {
     const now = performance.now()
     for (const [id, { at }] of this.#losses) if (now - at > this.#keepLossMs) this.#losses.delete(id)
     const isLost = this.#runtime.discovery.state.registry.tombstone(record.root)?.state === 'dead'

@@ -67,7 +67,7 @@ export class Owners {
         if (!this.#isSelf(replica)) this.#outboxOf(kind, replica).announcePoll()
   }
 
-  notePoll(kind: string, peer: string): void {
+  recordPoll(kind: string, peer: string): void {
     const poller = this.#pollerOf(kind)
     if (poller?.record.peerId === peer) this.#heard.set(kind, { poller, at: performance.now() })
   }

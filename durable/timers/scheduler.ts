@@ -102,7 +102,7 @@ export class Scheduler {
     const needsWrite = step.progress !== own || (own !== stored && !isOtherRule)
     if (needsWrite && !(await this.#write(context, row!.rev, step))) return false
     if (stored !== undefined && ranByWrongClock(stored, now)) this.#warnOfClock(stored)
-    if (step.progress !== own) this.#noteOverlaps(step)
+    if (step.progress !== own) this.#reportOverlaps(step)
     this.#progress = step.progress
     return true
   }
@@ -141,7 +141,7 @@ export class Scheduler {
     return true
   }
 
-  #noteOverlaps({ progress: { overlaps = 0 }, isSkipped }: Step): void {
+  #reportOverlaps({ progress: { overlaps = 0 }, isSkipped }: Step): void {
     if (isSkipped === true) {
       this.#skipped += 1
       areaLog('store').info(

@@ -124,7 +124,7 @@ export class Timers {
   /** Serves `entityTimers`. The timers are checked against the store, so a peer cannot make one up. @throws StoreFailed */
   async receive(peer: string, { kind, timers, hasPolled, hasMissed }: TimerNews): Promise<void> {
     if (!this.owners.isActive(kind)) return
-    if (hasPolled) this.owners.notePoll(kind, peer)
+    if (hasPolled) this.owners.recordPoll(kind, peer)
     if (hasMissed) this.#scanner.findMissed()
     await this.#takeAll(timers.filter(({ path }) => path.startsWith(`${kind}/`)))
   }

@@ -14,7 +14,7 @@ const OUT_OF_ORDER: Refusal = { code: 'OUT_OF_ORDER', message: "it is not this c
 const tokensOfRows = new WeakMap<Row, Set<string>>()
 
 /** Notes a call that has succeeded, and whose write is queued. */
-export function noteToken(row: Row, { token, after }: Order): void {
+export function recordToken(row: Row, { token, after }: Order): void {
   const tokens = tokensOfRows.get(row) ?? new Set()
   tokensOfRows.set(row, tokens)
   if (after !== undefined) tokens.delete(after)

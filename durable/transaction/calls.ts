@@ -10,7 +10,7 @@ import type { Store, StoredRow, StoreResult } from '../store/store.ts'
 import { readTimer, type TimerClaim } from '../store/timer-status.ts'
 import { Activation, type CommitListener, Commits, Loads, STALE, storeRefusal } from './batches.ts'
 import { IdleCache, type Row, rowOf } from './cache.ts'
-import { followsAtOnce, lookUpOrder, noteToken } from './call-order.ts'
+import { followsAtOnce, lookUpOrder, recordToken } from './call-order.ts'
 import type { Call } from './call.ts'
 import { FunctionRun } from './function-run.ts'
 import { receiptsToWrite, replyFromReceipts } from './receipts.ts'
@@ -191,7 +191,7 @@ export class Calls {
     try {
       const returned = run.start(this.#context)
       wasAsync = isThenable(returned)
-      this.synchronous.noteReturn(fn, wasAsync)
+      this.synchronous.recordReturn(fn, wasAsync)
       const value = isThenable(returned) ? await run.untilReturned(returned) : returned
       // A function that blocks past its deadline gives the timer no chance.
       if (run.isPastDeadline) await pause(1, { scopes: [scope] })
@@ -214,7 +214,7 @@ export class Calls {
     // Without changes, only an async function can have had an effect.
     const records = result && (changes !== undefined || wasAsync) ? call.records?.toWrite(result) : undefined
     const settled = this.commits.add(activation, changes, receiptsToWrite(call, result), records)
-    if (call.order !== undefined && result !== undefined) noteToken(row, call.order)
+    if (call.order !== undefined && result !== undefined) recordToken(row, call.order)
     const isOther = records !== undefined && call.records!.isPlaceTaken
     return { reply: isOther ? asOtherCall(reply!) : reply, failure, settled, wasAsync }
   }

@@ -40,11 +40,11 @@ export class SentStarts {
   }
 
   /** Call it when the function has succeeded. No later start waits for one that was rolled back. */
-  noteReturned(): void {
+  onReturned(): void {
     pendingTickets.set(this.#row, this.#last)
   }
 
-  noteCommitted(): void {
+  onCommitted(): void {
     if (this.#last.size === 0) return
     this.#committed.delete(this.#path)
     this.#committed.set(this.#path, this.#last)

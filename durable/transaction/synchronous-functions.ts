@@ -12,7 +12,7 @@ export class SynchronousFunctions {
     return fn !== undefined && this.#isSynchronous.get(fn) === true
   }
 
-  noteReturn(fn: object, isPromise: boolean): void {
+  recordReturn(fn: object, isPromise: boolean): void {
     if (isPromise || !this.#isSynchronous.has(fn)) this.#isSynchronous.set(fn, !isPromise)
   }
 }

@@ -267,7 +267,7 @@ export class Transaction implements Self<unknown> {
     const needsRow = self.#hasRow || !isSame || timers.values().some((timer) => timer !== undefined)
     const version = self.#kind.runRows?.versionOf(self.state) ?? self.#kind.migrations.length
     const fields = needsRow ? self.#fieldsToCommit(path) : undefined
-    self.#starts?.noteReturned()
+    self.#starts?.onReturned()
     return {
       state: needsRow ? state : undefined,
       version,
@@ -283,7 +283,7 @@ export class Transaction implements Self<unknown> {
 
   #openStarts(): SentStarts {
     const starts = new SentStarts(this.#context, this.#turn.of.path, this.#row)
-    Transaction.afterCommit(this, () => starts.noteCommitted())
+    Transaction.afterCommit(this, () => starts.onCommitted())
     return starts
   }
 

@@ -33,7 +33,7 @@ export interface TurnCall {
 export interface StepRequests {
   readonly run: { readonly workflow: string; readonly key: string }
   /** Counts a call that has an idempotency id, and returns what its replica must know of the step. */
-  noteCall(path: string, name: string, id: string): CallingStep
+  countCall(path: string, name: string, id: string): CallingStep
   /** Reports a call in whose place an earlier attempt has made another. */
   warnOfOtherCall(functionId: string): void
   /** Makes a request, and repeats it while the store is down if `mayRepeat`. Either way the outage uses no attempt. */

@@ -44,7 +44,7 @@ const OF_RUNS: Handlers<RunRow, RunMessages> = {
   $confirm: recovery.confirm,
   $takeOver: recovery.takeOver,
   $leave: recovery.leave,
-  $misfit: recovery.misfit,
+  $misfit: recovery.replayMismatch,
   $timer: recovery.onTimer,
   $requeue: requeue,
   $take: slots.take,
@@ -110,7 +110,7 @@ function handle<Row extends WorkflowRow>(
 ): unknown {
   const handler = handlers[name]
   if (handler === undefined) throw new InvalidArgument('this key is reserved for a queue: use another one')
-  if (name === '$timer') row.noteTimerFired()
+  if (name === '$timer') row.forgetFiredTimer()
   const conclude = (result: unknown): unknown => {
     row.settle()
     return result

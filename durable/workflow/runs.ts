@@ -136,12 +136,12 @@ export class Runs implements RunHost {
   }
 
   /** Starts or informs the driver of a row that this replica has changed. Returns the run's status, if it is one. */
-  noteCommit({ path, state }: StoreWrite, sentAt: number, decoded: unknown): RunStatus | undefined {
+  onCommit({ path, state }: StoreWrite, sentAt: number, decoded: unknown): RunStatus | undefined {
     const ref = this.#refOf(path)
     if (ref === undefined) return undefined
     const run = isRun(decoded) ? decoded : decodeRun(state)
-    this.queueOf(ref.kind).worker.noteCommit(path, slotOf(run) === undefined && isDrivenBy(run, this.replica))
-    this.drivers.noteCommit(ref, run, sentAt)
+    this.queueOf(ref.kind).worker.onCommit(path, slotOf(run) === undefined && isDrivenBy(run, this.replica))
+    this.drivers.onCommit(ref, run, sentAt)
     const driver = driverOf(run)
     if (driver !== undefined && driver.peerId !== this.#options.runtime.self.id)
       this.#options.notices.tellReplica(path, driver.peerId)
@@ -149,18 +149,18 @@ export class Runs implements RunHost {
   }
 
   /** Takes a write that the store has refused, or may have applied without an answer. */
-  noteRefusal({ path, base }: StoreWrite, { code }: Refusal): void {
+  onRefusal({ path, base }: StoreWrite, { code }: Refusal): void {
     const ref = this.#refOf(path)
     if (ref === undefined) return
     const queue = this.queueOf(ref.kind)
     queue.worker.forgetIfInactive(path)
-    if (code !== 'STALE') queue.noteLoss()
+    if (code !== 'STALE') queue.resyncSoon()
     else if (base !== 0 && !this.isActive(path))
       this.#askDriverToYield(ref).catch((error: unknown) => this.#log.note('reading a run', error))
   }
 
   /** Takes the notice that a row was changed elsewhere. */
-  noteChange(path: string): void {
+  onChange(path: string): void {
     const ref = this.#refOf(path)
     // A poll or the run's timer makes up for a failure.
     if (ref !== undefined) this.drivers.refresh(ref).catch((error: unknown) => this.#log.note('reading a run', error))

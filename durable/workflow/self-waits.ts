@@ -18,7 +18,7 @@ export interface BlockedStep extends SelfWait {
 export const selfWaits: RuntimeState<Set<SelfWait>> = new RuntimeState()
 
 /** Lists a watch until it has ended, if the calling code is a step of the watched workflow. @param watching never rejects */
-export function noteSelfWait(runtime: ActorRuntime, kind: string, awaitedKey: string, watching: Promise<void>): void {
+export function trackSelfWait(runtime: ActorRuntime, kind: string, awaitedKey: string, watching: Promise<void>): void {
   const call = Turn.current()?.of
   if (call?.step === undefined || call.step.run.workflow !== kind) return
   const wait = { ...call.step.run, step: call.name, awaitedKey }

@@ -87,7 +87,7 @@ export class Task extends CancelScope {
 }
 
 /** Notes which entity the running call is for. Call it in the exposed function, before that opens a scope. */
-export function noteServedKey(key: unknown): void {
+export function setServedKey(key: unknown): void {
   const task = currentScope()
   if (task instanceof Task && typeof key === 'string') task.key = key
 }

@@ -1,7 +1,7 @@
 import { inspect, types } from 'node:util'
 import { areaLog } from '../../node/actor/log.ts'
 import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
-import { callingCopy, keepsServedCopy, logIfServed, noteCopy } from './module-copies.ts'
+import { callingCopy, keepsServedCopy, logIfServed, recordCopy } from './module-copies.ts'
 import { readSchemas, withSchemas } from './module-schemas.ts'
 import type { StandardSchema } from './standard-schema.ts'
 import { packagePath } from './package-path.ts'
@@ -199,7 +199,7 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
   byNamespace.set(namespace, { module, functions: exposed })
   for (const entry of entries.values()) byFunction.set(entry.declared, entry)
   byModule.set(module, [...entries.values()])
-  noteCopy(module, () => install(module, entries))
+  recordCopy(module, () => install(module, entries))
   install(module, entries)
   return module
 }

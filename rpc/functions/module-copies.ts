@@ -30,7 +30,7 @@ export function keepsServedCopy(namespace: string): boolean {
 }
 
 /** Lets {@link serveCopies} return to this copy. */
-export function noteCopy(module: object, install: Install): void {
+export function recordCopy(module: object, install: Install): void {
   installsByModule.set(module, install)
 }
 

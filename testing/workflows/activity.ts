@@ -30,7 +30,7 @@ export class Activity implements Disposable {
   readonly #watches = new Set<{ readonly scope: CancelScope }>()
   readonly #work = new RealWork(
     () => this.#isInScenario() || Turn.current() !== undefined,
-    () => this.#notePause(),
+    () => this.#onPause(),
   )
   #scenario: CancelScope | undefined
   /** By kind and key. */
@@ -64,16 +64,16 @@ export class Activity implements Disposable {
   async runStep(step: RunningStep, body: () => unknown): Promise<unknown> {
     const scope = currentScope()
     this.#steps.set(scope, step)
-    this.noteChange()
+    this.onChange()
     try {
       return await body()
     } finally {
       this.#steps.delete(scope)
-      this.noteChange()
+      this.onChange()
     }
   }
 
-  noteChange(): void {
+  onChange(): void {
     this.#changedAt = performance.now()
     this.forgetPolls()
   }
@@ -137,7 +137,7 @@ export class Activity implements Disposable {
     return this.#scenario !== undefined && currentScope().lineage().includes(this.#scenario)
   }
 
-  #notePause(): void {
+  #onPause(): void {
     if (this.#isInScenario()) this.#pauses += 1
   }
 }

@@ -123,7 +123,7 @@ class Play implements RunObserver, Disposable {
   }
 
   async beforeOperation(ref: RunRef, operation: Operation): Promise<void> {
-    if (operation.type === 'start') this.#runs.noteStart(ref, operation)
+    if (operation.type === 'start') this.#runs.recordStart(ref, operation)
     await this.#faults.beforeOperation(this.#runs.latest.get(ref.path)!, operation)
   }
 
@@ -133,9 +133,9 @@ class Play implements RunObserver, Disposable {
     return { ...code, fn: (step) => this.#activity.runStep({ path, id }, () => code.fn(step)) }
   }
 
-  noteCommit(ref: RunRef, run: Run, calls: LocalCalls): void {
-    this.#runs.noteCommit(ref, run, calls)
-    this.#activity.noteChange()
+  onCommit(ref: RunRef, run: Run, calls: LocalCalls): void {
+    this.#runs.onCommit(ref, run, calls)
+    this.#activity.onChange()
     if (run.status !== 'stuck') return
     const culprit = this.#runs.latest.get(ref.path)!
     this.#stuck.resolve({ problem: `${culprit.name} is stuck, because ${run.problem}\n${REPLAY_RULE}`, culprit })

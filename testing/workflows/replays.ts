@@ -52,10 +52,10 @@ export class Replays implements TestHooks {
     return this.#observer?.wrapStep(driver, operation, code) ?? code
   }
 
-  noteCommit(ref: RunRef, run: Run, calls: LocalCalls): void {
+  onCommit(ref: RunRef, run: Run, calls: LocalCalls): void {
     if (run.status !== 'running' || run.progress !== this.underWay.get(ref.path)) this.underWay.delete(ref.path)
     if (hasEnded(run)) this.#spent.delete(ref.path)
-    this.#observer?.noteCommit(ref, run, calls)
+    this.#observer?.onCommit(ref, run, calls)
   }
 }
 

@@ -30,7 +30,7 @@ export class SeenRuns {
   readonly #names = new Map<string, string>()
   readonly #namesakes = new Map<string, number>()
 
-  noteCommit(ref: RunRef, run: Run, calls: LocalCalls): void {
+  onCommit(ref: RunRef, run: Run, calls: LocalCalls): void {
     if (run.status === 'running') this.running.add(ref.path)
     else this.running.delete(ref.path)
     if (run.status === 'new') return
@@ -44,7 +44,7 @@ export class SeenRuns {
   }
 
   /** Names a child by the order of its parent's code. The order of the children's commits can vary. */
-  noteStart({ kind, key, path }: RunRef, { workflow, id }: StartOperation): void {
+  recordStart({ kind, key, path }: RunRef, { workflow, id }: StartOperation): void {
     this.#nameOf(pathOf(workflow, treePrefix(kind.name, key) + id), `${this.#names.get(path)} > ${workflow}`)
   }
 

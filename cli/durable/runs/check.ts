@@ -81,12 +81,12 @@ class Findings {
   }
 
   take(news: CheckNews): void {
-    if (news.type === 'loaded') this.#noteLoaded(news.workflows)
-    if (news.type === 'replayed') this.#noteReplayed(news)
-    if (news.type === 'checked') this.#noteChecked(news)
+    if (news.type === 'loaded') this.#onLoaded(news.workflows)
+    if (news.type === 'replayed') this.#onReplayed(news)
+    if (news.type === 'checked') this.#onChecked(news)
   }
 
-  #noteLoaded(workflows: readonly string[]): void {
+  #onLoaded(workflows: readonly string[]): void {
     this.isLoaded = true
     for (const workflow of workflows) {
       const row = this.#rows.get(workflow)
@@ -95,7 +95,7 @@ class Findings {
     }
   }
 
-  #noteReplayed({ workflow, key, problem, warning }: Extract<CheckNews, { type: 'replayed' }>): void {
+  #onReplayed({ workflow, key, problem, warning }: Extract<CheckNews, { type: 'replayed' }>): void {
     const row = this.#rows.get(workflow)!
     row.replayed += 1
     const hasRoom = row.warnings.length < MAX_NAMED_PROBLEMS
@@ -108,7 +108,7 @@ class Findings {
     if (isNew && row.problems.length < MAX_NAMED_PROBLEMS) row.problems.push({ key, problem })
   }
 
-  #noteChecked({ workflow, hasReadAll }: Extract<CheckNews, { type: 'checked' }>): void {
+  #onChecked({ workflow, hasReadAll }: Extract<CheckNews, { type: 'checked' }>): void {
     const row = this.#rows.get(workflow)!
     if (!hasReadAll && row.replayed >= OLD_SAMPLE && row.replayed < row.open - row.stuck) this.isSample = true
     else if (row.misfits === 0) row.verdict = 'fits'

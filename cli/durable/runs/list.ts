@@ -11,7 +11,7 @@ import type { RunQuery, RunSummary } from '../messages.ts'
 import { showKey } from '../show-stored.ts'
 import { newestFirst } from './ask-runs.ts'
 import type { RunsOptions } from './declare.ts'
-import { notePauses } from './show-pauses.ts'
+import { printPauses } from './show-pauses.ts'
 import { NAME_THE_STORE, type Sources, withSources } from './sources.ts'
 import { askForUnserved, describeUnserved, SERVE_IT } from './unserved.ts'
 
@@ -67,7 +67,7 @@ export async function listRuns(workflow: string | undefined, options: RunsOption
     else if (runs.length > 0) await output.table(COLUMNS, runs)
     if (found.length === 0) output.note('no run matches')
     if (found.length > limit) output.note(`these are the newest ${limit}: raise --limit`)
-    if (workflow !== undefined) notePauses(workflow, await (await sources.of(workflow)).readQueue(), output)
+    if (workflow !== undefined) printPauses(workflow, await (await sources.of(workflow)).readQueue(), output)
   })
 }
 
@@ -138,7 +138,7 @@ async function printCounts(sources: Sources, { readable, reported }: Chosen, out
   }
   await output.table(COUNT_COLUMNS, rows)
   for (const row of rows) {
-    notePauses(row.workflow, row.queue, output)
+    printPauses(row.workflow, row.queue, output)
     if (!sources.isServed(row.workflow) && countOpen(row.counts) > 0)
       output.note(`${describeUnserved(row)}: ${SERVE_IT}`)
   }

@@ -7,7 +7,7 @@ import type { PauseAct } from '../../../durable/admin/builtins.ts'
 import { showKey } from '../show-stored.ts'
 import { changePause, readQueue, requireWorkflow } from './ask-runs.ts'
 import type { RunsOptions } from './declare.ts'
-import { notePauses } from './show-pauses.ts'
+import { printPauses } from './show-pauses.ts'
 
 type Options = RunsOptions[PauseAct]
 
@@ -32,6 +32,6 @@ async function change(act: PauseAct, workflow: string, given: string | undefined
     if (output.json) await output.document({ workflow, tenant, act })
     else await output.line(`${name} ${OUTCOMES[act]}`)
     // After a mistyped tenant, this shows the one that was meant.
-    if (act === 'resume' && tenant !== null) notePauses(workflow, await readQueue(meshView, workflow), output)
+    if (act === 'resume' && tenant !== null) printPauses(workflow, await readQueue(meshView, workflow), output)
   })
 }

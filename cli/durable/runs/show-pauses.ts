@@ -16,7 +16,7 @@ export function showPauses({ isAll, tenantCount, tenants }: NonNullable<QueueFig
 }
 
 /** It is no column, because a narrow terminal would cut that off. */
-export function notePauses(workflow: string, queue: QueueReport | undefined, output: Output): void {
+export function printPauses(workflow: string, queue: QueueReport | undefined, output: Output): void {
   if (queue === undefined || output.json) return
   const { isPaused: isAll, pausedTenants: tenants } = queue
   const paused = showPauses({ isAll, tenants, tenantCount: tenants.length })

@@ -293,7 +293,7 @@ class ConnectionPool implements Pool {
       this.#checkEncryption(connection)
       return connection
     } catch (error) {
-      this.#noteRefusal(error)
+      this.#onRefusal(error)
       throw error
     } finally {
       this.#opening -= 1
@@ -301,7 +301,7 @@ class ConnectionPool implements Pool {
     }
   }
 
-  #noteRefusal(error: unknown): void {
+  #onRefusal(error: unknown): void {
     const isFull = faultOf(error).code === TOO_MANY_CONNECTIONS
     const hasOthers = this.#hasWorkingConnection || (isFull && this.#opening > 1)
     if (hasOthers && this.#refusedUntil === undefined)

@@ -38,10 +38,10 @@ end $$;`
 function viewQuery(schema: string, { kind, fields }: FieldLayout): string {
   const columns = fields.map((field) => `${columnSql(field)} as ${quoteName(field.name)}`)
   const current = `(select version from ${schema}.entities where path = ${quoteText(declarationPath(kind))})`
-  const misfits = fields
+  const mismatches = fields
     .filter(({ type }) => type !== 'mixed')
     .map(({ name, type }) => `left(fields ->> ${quoteText(name)}, 1) not in ('-', '${type[0]}')`)
-  const isStale = [`fields_version is distinct from ${current}`, ...misfits].join(' or ')
+  const isStale = [`fields_version is distinct from ${current}`, ...mismatches].join(' or ')
   const { from, to } = prefixRange(`${kind}/`)
   const isOfKind = `path >= ${quoteText(from)} and path < ${quoteText(to)}`
   return `      select ${[

@@ -10,7 +10,7 @@ import { sampleOpenRuns } from './trial-sample.ts'
 
 /** The time for the replays of a trial. If it is too short, the release warns and starts. @limit Internal */
 const TRIAL_REPLAY_MS = 10_000
-const NAMED_MISFITS = 3
+const NAMED_MISMATCHES = 3
 
 interface RunSource {
   readonly finder: RunFinder
@@ -20,25 +20,25 @@ interface RunSource {
 /** Returns a warning if the check is incomplete or a wait would begin anew, and logs it. @throws GreenroomError `RUNS_DO_NOT_FIT`, or StoreFailed */
 export async function checkOpenRuns(runs: RunSource): Promise<string | undefined> {
   if (!runs.finder.canFind) return warn('open runs were not checked, because the store cannot run queries')
-  const { misfits, warnings } = await replaySample(runs)
-  if (misfits.size > 0) throw misfitError(misfits)
+  const { mismatches, warnings } = await replaySample(runs)
+  if (mismatches.size > 0) throw mismatchError(mismatches)
   return warnings.length === 0 ? undefined : warn(warnings.join('; '))
 }
 
-/** `misfits` names one run for each problem. */
+/** `mismatches` names one run for each problem. */
 async function replaySample({
   finder,
   loadTimer,
-}: RunSource): Promise<{ misfits: Map<string, string>; warnings: string[] }> {
+}: RunSource): Promise<{ mismatches: Map<string, string>; warnings: string[] }> {
   const scope = new CancelScope(currentScope())
-  const misfits = new Map<string, string>()
+  const mismatches = new Map<string, string>()
   const warnings = new Set<string>()
   const replayAll = async (): Promise<true> => {
     for (const kind of finder.workflows)
       for await (const found of sampleOpenRuns((query) => finder.find(kind, query))) {
         scope.throwIfCancelled()
         const problem = await dryReplay(loadTimer, kind, found, (text) => warnings.add(`runs of ${kind.name} ${text}`))
-        if (problem !== undefined) misfits.set(problem, `the run ${JSON.stringify(found.key)} of ${kind.name}`)
+        if (problem !== undefined) mismatches.set(problem, `the run ${JSON.stringify(found.key)} of ${kind.name}`)
       }
     return true
   }
@@ -48,17 +48,17 @@ async function replaySample({
       warnings.add(
         `only some open runs could be checked in ${TRIAL_REPLAY_MS} ms: 'greenroom runs check' can take longer`,
       )
-    return { misfits, warnings: [...warnings] }
+    return { mismatches, warnings: [...warnings] }
   } finally {
     scope.cancel('the check of open runs is over')
     scope.close()
   }
 }
 
-function misfitError(misfits: ReadonlyMap<string, string>): GreenroomError {
-  const lines = misfits.entries().map(([problem, run]) => `${run} would be stuck, because ${problem}`)
+function mismatchError(mismatches: ReadonlyMap<string, string>): GreenroomError {
+  const lines = mismatches.entries().map(([problem, run]) => `${run} would be stuck, because ${problem}`)
   const override = 'With --ignore-runs, the release starts anyway, and such runs wait for code that fits'
-  return new GreenroomError('RUNS_DO_NOT_FIT', [...lines.take(NAMED_MISFITS), override].join('\n'))
+  return new GreenroomError('RUNS_DO_NOT_FIT', [...lines.take(NAMED_MISMATCHES), override].join('\n'))
 }
 
 function warn(warning: string): string {

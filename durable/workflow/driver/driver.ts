@@ -19,7 +19,7 @@ import { cancelOf } from '../format/cancels.ts'
 import { type Effects, never } from '../replay/effects.ts'
 import type { Emissions } from '../replay/emissions.ts'
 import { Execution } from '../replay/flow.ts'
-import { type Ending, Journal } from '../format/journal.ts'
+import { type OperationResult, Journal } from '../format/journal.ts'
 import { describeRun, type LocalCalls, type RunRef } from '../format/local-calls.ts'
 import type { Advance, Fence, Finish, Operation, StartOperation, StepOperation } from '../format/operation-types.ts'
 import { mayBegin } from '../row/operations.ts'
@@ -150,7 +150,7 @@ export class Driver implements Effects {
   }
 
   /** Takes a row that this replica has just committed. */
-  noteCommit(run: Run, sentAt: number): void {
+  onCommit(run: Run, sentAt: number): void {
     this.#run = run
     this.#confirmedAt = sentAt
     this.#changed.notify()
@@ -184,7 +184,7 @@ export class Driver implements Effects {
     if (isStored && this.#shown === shown) this.#shown = undefined
   }
 
-  async perform(operation: Operation, blocks: readonly string[]): Promise<Ending> {
+  async perform(operation: Operation, blocks: readonly string[]): Promise<OperationResult> {
     return await this.#guard(async () => {
       await this.#closeStrays(blocks)
       if (this.#context.testHooks !== undefined) await this.#context.testHooks.beforeOperation(this.ref, operation)
@@ -231,7 +231,7 @@ export class Driver implements Effects {
     return await never()
   }
 
-  async misfit(problem: string): Promise<never> {
+  async replayMismatch(problem: string): Promise<never> {
     this.#problem ??= problem
     this.#changed.notify()
     this.#runner?.abort()
@@ -276,7 +276,7 @@ export class Driver implements Effects {
       isConfirmed: () => heartbeat.covers(this.#confirmedAt),
       confirm: () => this.#confirm(),
       mayAttempt: (id) => worker.mayAttempt(this.ref.path, this.#run, id),
-      noteAttempt: () => worker.noteAttempt(this.ref.path, this.#run),
+      spendToken: () => worker.spendToken(this.ref.path, this.#run),
       requeue: () => this.#requeue(),
       hold: (step) => this.#hold(step),
       commit: (operations, spentRecords) => this.#commitSteps(operations, [...spentRecords]),
@@ -366,7 +366,7 @@ export class Driver implements Effects {
   }
 
   /** Repeats an operation, with the run's waits in between, until the journal has its end. */
-  async #complete(operation: Operation): Promise<Ending> {
+  async #complete(operation: Operation): Promise<OperationResult> {
     for (;;) {
       await this.#commitWhenAssigned([operation])
       await this.#catchUp()

@@ -82,7 +82,7 @@ export class Drivers {
       suspects: new Suspects(),
       isDraining: () => drain.hasBegun,
       permitsOf: (kind) => this.#permitsOf(kind),
-      onIdle: (driver, isIdle) => this.#noteIdle(driver, isIdle),
+      onIdle: (driver, isIdle) => this.#setIdle(driver, isIdle),
       onEnd: (kind, status) => this.#countEnd(kind, status),
       checkServed: (workflow) => this.#checkServed(workflow),
       testHooks: testHooks.get(settingsOf(runtime, entityStore).memoryStore),
@@ -121,14 +121,14 @@ export class Drivers {
   }
 
   /** @param sentAt when the commit began, by `performance.now()` */
-  noteCommit(ref: RunRef, run: Run, sentAt: number): void {
-    this.#context.testHooks?.noteCommit(ref, run, this.#options.calls)
+  onCommit(ref: RunRef, run: Run, sentAt: number): void {
+    this.#context.testHooks?.onCommit(ref, run, this.#options.calls)
     const driver = this.#drivers.get(ref.path)
     if (driver === undefined) {
       if (this.#isAssigned(run) && !this.#options.runtime.scope.cancelled) this.#start(ref, run, sentAt)
       return
     }
-    driver.noteCommit(run, sentAt)
+    driver.onCommit(run, sentAt)
     // A new copy of the workflow's module replaces the old one's function.
     if (this.#idle.has(driver) && (driver.ref.kind !== ref.kind || run.id !== driver.fence.id || hasEnded(run)))
       driver.end()
@@ -160,7 +160,7 @@ export class Drivers {
   #start(ref: RunRef, run: Run, sentAt: number): void {
     const [emissions, release] = this.useEmissions(ref.path)
     const driver = new Driver(this.#context, ref, run, emissions)
-    driver.noteCommit(run, sentAt)
+    driver.onCommit(run, sentAt)
     this.#drivers.set(ref.path, driver)
     if (!this.#isPolling) this.#polls.runAfter(STEP_POLL_MS)
     this.#isPolling = true
@@ -231,7 +231,7 @@ export class Drivers {
     return isOwn ? 'own' : 'misplaced'
   }
 
-  #noteIdle(driver: Driver, isIdle: boolean): void {
+  #setIdle(driver: Driver, isIdle: boolean): void {
     if (isIdle) this.#idle.set(driver, performance.now())
     else this.#idle.delete(driver)
     evictOldest(this.#idle, MAX_IDLE_RUNS)?.end()

@@ -35,7 +35,7 @@ export interface RunnerHost extends Omit<StepContext, 'run' | 'group'> {
   readonly confirm: () => Promise<void>
   /** Whether the workflow's limits and pauses let a step begin now. */
   readonly mayAttempt: (id: string) => boolean
-  readonly noteAttempt: () => void
+  readonly spendToken: () => void
   readonly requeue: () => Promise<void>
   /** Returns true if the driver will commit a step's success, and the code may go on meanwhile. */
   readonly hold: (step: HeldStep) => boolean
@@ -130,7 +130,7 @@ export class StepRunner {
     if (!mayBegin(host.run(), member.operation)) this.#reports.push({ member })
     else if (host.mayAttempt(member.operation.id)) {
       void this.#attempt(member)
-      host.noteAttempt()
+      host.spendToken()
     } else {
       this.#isLimited = true
       this.#waiting.push(member)

@@ -17,7 +17,7 @@ export interface TestHooks {
   /** Returns the code that one attempt runs. */
   wrapStep(driver: HookedDriver, operation: StepOperation, code: StepCode): StepCode
   /** @param calls those of the replica that has committed the row */
-  noteCommit(ref: RunRef, run: Run, calls: LocalCalls): void
+  onCommit(ref: RunRef, run: Run, calls: LocalCalls): void
 }
 
 /** By the `memoryStore` of each open test mesh, which all its actors inherit. */

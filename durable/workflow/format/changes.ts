@@ -26,7 +26,7 @@ export function describeNewWait(definition: Definition, { wait }: Run, next: Ope
 }
 
 /** Stores at a run's start which names had left the code by then. */
-export function noteOldNames({ oldNames }: Definition, run: Run): void {
+export function storeOldNames({ oldNames }: Definition, run: Run): void {
   if (oldNames.length > 0) run.oldNames = oldNames
   else if (run.oldNames !== undefined) delete run.oldNames
 }

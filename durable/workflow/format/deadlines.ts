@@ -34,7 +34,7 @@ export function overdueAround(run: Run, scopes: readonly string[]): OpenNursery[
 }
 
 /** Takes a timeout back if the children have ended in time, and only their reports were late. Call it for each of those. */
-export function noteEndInTime(nursery: OpenNursery, isDecisive: boolean): void {
+export function undoTimeoutIfInTime(nursery: OpenNursery, isDecisive: boolean): void {
   if (nursery.cause !== 'timeout' || nursery.unreported === undefined) return
   nursery.unreported -= 1
   if (nursery.unreported > 0 && !isDecisive) return

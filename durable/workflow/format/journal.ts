@@ -66,7 +66,7 @@ export interface OperationEntry {
 }
 
 /** How an operation has ended, for the code. */
-export type Ending = Partial<OperationEntry> & { readonly isAdded?: true }
+export type OperationResult = Partial<OperationEntry> & { readonly isAdded?: true }
 
 /** A child has ended. With neither `value` nor `error`, it has followed the nursery's cancel. */
 export interface ChildEntry {
@@ -284,7 +284,7 @@ export class Journal {
     return first?.value
   }
 
-  #noteUndone(id: string, signal: string | undefined): void {
+  #recordUndone(id: string, signal: string | undefined): void {
     if (signal === undefined) this.undone.set(id, (this.undone.get(id) ?? 0) + 1)
     else this.#takeSignals(signal, 1)
   }
@@ -309,7 +309,7 @@ export class Journal {
       case 'child':
         return pushTo(this.#children, entry.nursery, entry)
       case 'undone':
-        return this.#noteUndone(firstTryOf(entry.id), entry.signal)
+        return this.#recordUndone(firstTryOf(entry.id), entry.signal)
       case 'retry':
         this.operations.delete(entry.id)
         return void this.retries.push({ entry, operationsBefore: this.operations.size })

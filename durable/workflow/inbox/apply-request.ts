@@ -31,7 +31,7 @@ export function timeOfRequest({ now }: RunRow, [ticket]: StartOrder): number {
 
 /** Keeps a wait from timing out before its run's requests are applied. */
 export function postponeTimer(row: RunRow): void {
-  row.noteTimerFired()
+  row.forgetFiredTimer()
   row.setTimer(row.now + POSTPONED_MS)
 }
 

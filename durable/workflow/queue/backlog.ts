@@ -77,7 +77,7 @@ export class Backlog {
     if (this.isCrowded && !this.lines.has(request.tenant)) return this.scan()
     const line = this.lineOf(request.tenant)
     line.add(request, this.#capacityOf(line))
-    this.#noteChange(line)
+    this.#reportChange(line)
   }
 
   /** Removes a request that gets its slot. */
@@ -87,13 +87,13 @@ export class Backlog {
   }
 
   /** Takes the end of a request or its slot. */
-  noteEnded(id: string): void {
+  recordEnded(id: string): void {
     for (const ended of this.#endedInReads) ended.add(id)
     const request = this.#requests.get(id)
     if (request === undefined) return
     const line = this.lines.get(request.tenant)!
     line.remove(request)
-    this.#noteChange(line)
+    this.#reportChange(line)
   }
 
   reread(line: Line): void {
@@ -147,7 +147,7 @@ export class Backlog {
     return Math.min(REFILL_ROWS, this.#capacityOf(line))
   }
 
-  #noteChange(line: Line): void {
+  #reportChange(line: Line): void {
     this.#refillIfLow(line)
     this.#listener.onChange(line)
   }
@@ -173,7 +173,7 @@ export class Backlog {
       // Otherwise it was closed meanwhile.
       if (!this.#toRefill.delete(line)) return
       line.endRead(found, next)
-      this.#noteChange(line)
+      this.#reportChange(line)
     })
   }
 
@@ -197,7 +197,7 @@ export class Backlog {
       for (const request of found) lineOf(request).add(request, this.#capacityOf(lineOf(request)))
       for (const line of new Set(found.concat(next ?? []).map(lineOf))) {
         if (isFirst) this.#listener.onFound(line)
-        this.#noteChange(line)
+        this.#reportChange(line)
       }
       return next && groupsOf(next.tenant).lt
     })

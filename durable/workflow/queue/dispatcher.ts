@@ -89,7 +89,7 @@ export class Dispatcher {
     if (id === undefined || this.holders.all.has(id)) return
     const line = this.backlog.lineOf(tenant!)
     const hasToken = hadToken && this.rates.isLimited
-    this.backlog.noteEnded(id)
+    this.backlog.recordEnded(id)
     this.holders.add({
       key,
       id,
@@ -104,7 +104,7 @@ export class Dispatcher {
     this.window.keep([key, id, line.tenant])
   }
 
-  noteBegun(id: string): void {
+  recordBegun(id: string): void {
     const holder = this.holders.all.get(id)
     if (holder === undefined || holder.hasBegun) return
     holder.hasBegun = true
@@ -116,7 +116,7 @@ export class Dispatcher {
   /** Frees a slot, or forgets the request for it. */
   free(id: string, isTokenUnused: boolean): void {
     const holder = this.holders.all.get(id)
-    this.backlog.noteEnded(id)
+    this.backlog.recordEnded(id)
     if (holder?.hasBegun !== true) this.window.drop(id)
     if (holder === undefined) return
     this.#settleToken(holder, isTokenUnused)

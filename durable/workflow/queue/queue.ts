@@ -76,7 +76,7 @@ export class Queue {
     const room = (): number => this.worker.announceRoom()
     this.#options = options
     this.#log = new RetryLog(scope)
-    this.peers = new QueuePeers({ runtime, workflow, replicas, room, onLoss: () => this.noteLoss() })
+    this.peers = new QueuePeers({ runtime, workflow, replicas, room, onLoss: () => this.resyncSoon() })
     this.#context = { scope, kind: () => kinds.get(workflow)!, store, calls, finder, peers: this.peers }
     this.pauses = new Pauses(this.#context, () => this.#wakeAllLines())
     this.worker = new Worker(this.#context, {
@@ -106,7 +106,7 @@ export class Queue {
   }
 
   /** Has the dispatcher compare its queue with the store soon. */
-  noteLoss(): void {
+  resyncSoon(): void {
     if (!this.#hasLoss) this.#lossReports.runAfter(REPORT_LOSS_MS)
     this.#hasLoss = true
   }
@@ -121,11 +121,11 @@ export class Queue {
     for (const hint of hints) {
       if (hint[0] === 'pauses') await this.pauses.read()
       // The sender's record may not have arrived yet.
-      else if (!isReplica) this.noteLoss()
+      else if (!isReplica) this.resyncSoon()
       else if (hint[0] === 'take') this.#take(hint)
       else if (hint[0] === 'yield') drivers.delayCommits(pathOf(workflow, hint[1]))
       else if (isDispatcher) this.#apply(hint)
-      else this.noteLoss()
+      else this.resyncSoon()
     }
   }
 
@@ -174,7 +174,7 @@ export class Queue {
     if (dispatcher === this.#dispatcher && !hasNewCode) return dispatcher
     this.#dispatcher = dispatcher
     this.#endTerm()
-    this.noteLoss()
+    this.resyncSoon()
     return dispatcher
   }
 
@@ -191,7 +191,7 @@ export class Queue {
     const { dispatcher } = this.#term
     switch (report[0]) {
       case 'begun':
-        return dispatcher.noteBegun(report[1])
+        return dispatcher.recordBegun(report[1])
       case 'free':
         return dispatcher.free(report[1], report[2])
       case 'tenant':

@@ -138,7 +138,7 @@ export class Term {
     if (run.status === 'queued' && run.slot !== id) this.dispatcher.backlog.add(requestOf(key, run))
     if (slotOf(run) !== id) return this.dispatcher.free(id, false)
     if (run.status === 'running') {
-      if (!hasToken || run.longStep !== undefined || !needsToken(run)) this.dispatcher.noteBegun(id)
+      if (!hasToken || run.longStep !== undefined || !needsToken(run)) this.dispatcher.recordBegun(id)
       // A run has no timer until its first commit, so nothing else would check its driver.
       if (run.checkAt === Infinity && ageMs > TAKE_MS) await calls.callOnce(ref, '$check')
     } else if (worker === undefined || ageMs > TAKE_MS) await calls.callOnce(ref, '$revoke', id)

@@ -90,7 +90,7 @@ export class Worker {
   }
 
   /** Spends a run's token, if it has one. Call it when a step has begun. */
-  noteAttempt(path: string, run: Run): void {
+  spendToken(path: string, run: Run): void {
     const slot = this.#slots.get(path)
     if (slot?.grant !== 'token') return
     slot.grant = 'noToken'
@@ -98,14 +98,14 @@ export class Worker {
     this.#host.report(['begun', slot.id])
   }
 
-  noteTaken(path: string, id: string, grant: TokenGrant): void {
+  onSlotTaken(path: string, id: string, grant: TokenGrant): void {
     this.#slots.set(path, { id, grant })
     // It only shortens the window. If no other hint follows, the dispatcher reads the row.
     if (grant !== 'token') this.#host.report(['begun', id], true)
   }
 
   /** Reports that a running run has given its slot back. One that has only begun to wait keeps no token. */
-  noteReleased(path: string, id: string, run: Run): void {
+  reportRelease(path: string, id: string, run: Run): void {
     const slot = this.#slots.get(path)
     const hasToken = slot?.id === id && slot.grant === 'token'
     const hasDoneNothing = hasEnded(run) ? run.status === 'cancelled' : needsToken(run)
@@ -114,7 +114,7 @@ export class Worker {
   }
 
   /** Takes a row that this replica has committed. */
-  noteCommit(path: string, isDirect: boolean): void {
+  onCommit(path: string, isDirect: boolean): void {
     if (isDirect) this.#direct.add(path)
     else this.#dropDirect(path)
   }

@@ -196,7 +196,7 @@ class TreeReader {
   async #readHistory(path: string, run: Run): Promise<History> {
     const history: History = { operations: [], omitted: 0, repeated: new Set(), children: new Map(), joins: new Map() }
     const current = (run.status === 'running' && run.longStep) || run.wait
-    if (current !== undefined) noteRepeat(history, current.id)
+    if (current !== undefined) countRepeat(history, current.id)
     try {
       for await (const entry of readEntries(this.#options.calls.loadTimer, path, run)) addEntry(history, entry)
     } catch (error) {
@@ -229,7 +229,7 @@ function namesOf(id: string, { repeated }: History): Pick<TreeRow, 'name' | 'occ
   return repeated.has(name) ? { name, occurrence: numberOf(id) } : { name }
 }
 
-function noteRepeat({ repeated }: History, id: string): void {
+function countRepeat({ repeated }: History, id: string): void {
   if (numberOf(id) > 1) repeated.add(baseNameOf(id))
 }
 
@@ -257,7 +257,7 @@ function addEntry(history: History, entry: Entry): void {
     }
     default:
       if (entry.type === 'nursery') children.set(entry.id, new Map())
-      noteRepeat(history, entry.id)
+      countRepeat(history, entry.id)
       operations.push(entry.type === 'retry' ? entry : { ...entry, value: undefined, extras: [] })
       if (operations.length <= SHOWN_OPERATIONS) return
       // A nursery that is still open stays, because its children may be what the run waits for.

@@ -39,7 +39,7 @@ export class CustomRaces {
   }
 
   /** @param frames the stack of the code that constructs the promise */
-  noteConstructed(promise: Watched, frames: readonly NodeJS.CallSite[]): void {
+  recordConstructed(promise: Watched, frames: readonly NodeJS.CallSite[]): void {
     const constructed: Constructed = { promise, chains: [], steps: new Set() }
     this.#constructed.push(constructed)
     this.#current = isCalledByProgram(frames) ? constructed : undefined
@@ -49,12 +49,12 @@ export class CustomRaces {
   }
 
   /** The steps so far belong to a built-in join, as when a hand-made timeout wraps a `Promise.all`. */
-  noteJoin(): void {
+  recordJoin(): void {
     this.#current?.steps.clear()
   }
 
   /** @param frames the stack of the code that gives a promise a handler @param chain the result of that */
-  noteHandler(handled: Watched, frames: readonly NodeJS.CallSite[], chain?: Watched): void {
+  recordHandler(handled: Watched, frames: readonly NodeJS.CallSite[], chain?: Watched): void {
     if (isInLibrarysRace(frames)) return void this.#rivals.push(handled)
     const names = frames.map((frame) => frame.getFunctionName())
     const constructed = isCalledByProgram(frames) ? this.#current : this.#findInLibrary(frames)

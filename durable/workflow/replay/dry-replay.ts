@@ -47,7 +47,7 @@ export async function dryReplay(
     },
     finish: fits,
     restart: fits,
-    misfit: stop,
+    replayMismatch: stop,
     show() {},
     warn() {},
   }

@@ -1,5 +1,5 @@
 // What an execution asks of its driver, or of a trial.
-import type { Ending } from '../format/journal.ts'
+import type { OperationResult } from '../format/journal.ts'
 import type { Finish, Operation } from '../format/operation-types.ts'
 import type { Outcome } from '../format/run.ts'
 import type { StepGroup } from './step-group.ts'
@@ -8,12 +8,12 @@ import type { StepGroup } from './step-group.ts'
 export interface Observer {
   /** Runs first in `flow.step`. It may throw there, or return the step's promise. */
   readonly replaceStep?: ((name: string) => Promise<never> | undefined) | undefined
-  noteAsked(operation: Operation): void
-  noteAnswered(operation: Operation, ending: Ending): void
-  noteTimeRead(time: number): void
+  recordAsked(operation: Operation): void
+  recordAnswered(operation: Operation, ending: OperationResult): void
+  recordTimeRead(time: number): void
   /** The block of a nursery has returned or thrown. */
-  noteBlockEnded(outcome: Outcome): void
-  noteEnded(outcome: Outcome): void
+  recordBlockEnded(outcome: Outcome): void
+  recordEnded(outcome: Outcome): void
 }
 
 /**
@@ -23,14 +23,14 @@ export interface Observer {
 export interface Effects {
   readonly observer?: Observer
   /** @param blocks the nurseries that the code is in. Any other is cancelled and awaited first. */
-  perform(operation: Operation, blocks: readonly string[]): Promise<Ending>
+  perform(operation: Operation, blocks: readonly string[]): Promise<OperationResult>
   /** Gives each member an ending, unless the group is abandoned. */
   runSteps(group: StepGroup, blocks: readonly string[]): Promise<void>
   finish(finish: Finish): Promise<never>
   /** @param args encoded */
   restart(args: Uint8Array): Promise<never>
   /** Gives the run up, and aborts its steps. It may be called while another effect is under way. */
-  misfit(problem: string): Promise<never>
+  replayMismatch(problem: string): Promise<never>
   /** Leaves the run to a new execution. Effects that run no steps do not need it. */
   replay?(): Promise<never>
   /** Sets the encoded value that the next commit shows, if any. */
@@ -44,7 +44,7 @@ export function never(): Promise<never> {
 }
 
 /** @throws the operation's error */
-export function valueOf(ending: Ending): unknown {
+export function valueOf(ending: OperationResult): unknown {
   if ('error' in ending) throw ending.error
   return ending.value
 }

@@ -19,7 +19,7 @@ import {
   readWhen,
 } from '../format/flow-arguments.ts'
 import { logForUsers } from '../format/for-users.ts'
-import { encodeValue, type Ending, type Journal } from '../format/journal.ts'
+import { encodeValue, type OperationResult, type Journal } from '../format/journal.ts'
 import { NurseryBlock } from './nursery-block.ts'
 import { OperationNames } from '../format/operation-names.ts'
 import type { Finish } from '../format/operation-types.ts'
@@ -73,12 +73,12 @@ export class Execution {
           resolve(call())
         }),
       )
-      this.#effects.observer?.noteEnded(returned)
+      this.#effects.observer?.recordEnded(returned)
       await this.#watch.outside(() => this.#sequencer.close('error' in returned))
       return returned
     })
     const problem = this.#refuseEnd(outcome)
-    if (problem !== undefined) return await this.#effects.misfit(problem)
+    if (problem !== undefined) return await this.#effects.replayMismatch(problem)
     if ('value' in outcome && this.#nextArguments !== undefined) return await this.#effects.restart(this.#nextArguments)
     return await this.#effects.finish(this.#finishOf(outcome))
   }
@@ -145,7 +145,7 @@ export class Execution {
     const names = readSignalNames(given)
     const limits = readReceiveOptions(options)
     const unknown = names.map((name) => describeUnknownSignal(this.#kind, name)).find(Boolean)
-    if (unknown !== undefined) return await this.#sequencer.misfit(unknown)
+    if (unknown !== undefined) return await this.#sequencer.replayMismatch(unknown)
     const around = this.#around()
     const accepted = this.#names.ofSignals(names)
     const awaited = [...accepted.keys()]
@@ -159,14 +159,16 @@ export class Execution {
     } as const
     const ending = await this.#sequencer.alone(operation, around)
     if (ending.signal !== undefined && !accepted.has(ending.signal))
-      return await this.#sequencer.misfit(`'${operation.id}' has received '${ending.signal}': keep that in its list`)
+      return await this.#sequencer.replayMismatch(
+        `'${operation.id}' has received '${ending.signal}': keep that in its list`,
+      )
     const value = valueOf(ending)
     return Array.isArray(given) && ending.isAdded !== true
       ? { name: accepted.get(ending.signal ?? names[0]!), value }
       : value
   }
 
-  async #nursery(name: string, body: Block, given: FlowNurseryOptions): Promise<Ending> {
+  async #nursery(name: string, body: Block, given: FlowNurseryOptions): Promise<OperationResult> {
     checkName(name, "a nursery's name")
     checkBody('flow.nursery', body)
     const settings = readNurseryOptions(given)
@@ -191,7 +193,7 @@ export class Execution {
     const joined = await this.#branches.run(inside, async () => {
       const runBody = async (): Promise<unknown> => await body(handleOf(block))
       const outcome = await outcomeOf(runBody())
-      this.#effects.observer?.noteBlockEnded(outcome)
+      this.#effects.observer?.recordBlockEnded(outcome)
       await sequencer.untilQuiet()
       const hasFailed = block.close(outcome)
       return await sequencer.alone({ type: 'join', id: joinId(id), scopes, nursery: id, hasFailed }, inside)

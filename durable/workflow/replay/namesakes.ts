@@ -1,7 +1,7 @@
 // Steps of one name are numbered in the order of their calls. This finds those whose order depends on timers or I/O.
 import { numberOf } from '../../kind/run-names.ts'
 import { currentBranch } from '../format/call-site.ts'
-import type { Ending } from '../format/journal.ts'
+import type { OperationResult } from '../format/journal.ts'
 import type { PromiseWatch } from './promise-watch.ts'
 
 export const NAMESAKE_CURE = 'give each its own name, or move the wait before it into the step'
@@ -28,7 +28,7 @@ export class Namesakes {
   }
 
   /** Judges a step while the code calls it. @param isBesideStep whether another step is open */
-  check(name: string, id: string, stored: Ending | undefined, isBesideStep: boolean): Verdict {
+  check(name: string, id: string, stored: OperationResult | undefined, isBesideStep: boolean): Verdict {
     const hasBranches = isBesideStep || this.#watch.hasOpenJoin
     const isTimed = this.#branches.size > 0 || (this.#watch.isLate && hasBranches)
     if (!isTimed && stored?.branch === undefined) return {}

@@ -9,7 +9,7 @@ import { pathOf } from '../../store/format.ts'
 import type { Surroundings } from './branches.ts'
 import { valueOf } from './effects.ts'
 import type { NurserySettings } from '../format/flow-arguments.ts'
-import { type ChildEntry, encodeValue, type Ending, type OperationEntry } from '../format/journal.ts'
+import { type ChildEntry, encodeValue, type OperationResult, type OperationEntry } from '../format/journal.ts'
 import type { StartOperation } from '../format/operation-types.ts'
 import type { Outcome } from '../format/run.ts'
 import type { Sequencer } from './sequencer.ts'
@@ -109,7 +109,7 @@ export class NurseryBlock {
   }
 
   /** Returns the results, or throws, as `openNursery` does. */
-  conclude({ cause, cancel }: Ending, stored: readonly ChildEntry[]): Record<string, unknown> {
+  conclude({ cause, cancel }: OperationResult, stored: readonly ChildEntry[]): Record<string, unknown> {
     const ended = stored.map((entry) => this.#withNewName(entry))
     const { timeoutMs, settle } = this.#settings
     const failure = this.#joinFailures(cause, settle ? [] : ended)

@@ -94,7 +94,7 @@ export class PromiseWatch {
   /** Watches the code in the current scope. */
   start(): void {
     this.#scope = currentScope()
-    this.noteAnswer()
+    this.recordAnswer()
   }
 
   stop(): void {
@@ -103,7 +103,7 @@ export class PromiseWatch {
   }
 
   /** Call it before the code gets the result of an operation. */
-  noteAnswer(): void {
+  recordAnswer(): void {
     this.#catchRejections()
     this.#ended = []
     this.#called = []
@@ -187,8 +187,8 @@ export class PromiseWatch {
     Records.add(one)
     this.#created.push(one)
     if (inputs !== undefined || role === 'custom') this.#joins.add(one)
-    if (role === 'custom') this.customRaces.noteConstructed(one, callersOf(PromiseWatch.#onInit, 2))
-    if (inputs !== undefined) this.customRaces.noteJoin()
+    if (role === 'custom') this.customRaces.recordConstructed(one, callersOf(PromiseWatch.#onInit, 2))
+    if (inputs !== undefined) this.customRaces.recordJoin()
     // Such a join handles its inputs right after its creation.
     if (parent === undefined || parent === this.#lastJoin) this.#lastJoin = inputs && one
     else if (this.#lastJoin !== undefined) this.#addInput(this.#lastJoin, parent)
@@ -200,7 +200,7 @@ export class PromiseWatch {
   #findCustomRace(handled: Watched | undefined, chain?: Watched): void {
     if (handled === undefined || handled.origin === 'custom' || !isPending(handled)) return
     if (this.#called.length < (this.customRaces.isConstructing ? 1 : 2)) return
-    this.customRaces.noteHandler(handled, callersOf(PromiseWatch.#onInit, RACE_FRAMES), chain)
+    this.customRaces.recordHandler(handled, callersOf(PromiseWatch.#onInit, RACE_FRAMES), chain)
   }
 
   #addInput(join: Watched, input: Watched): void {
@@ -254,17 +254,17 @@ export class PromiseWatch {
       }
       const onRejected = (error: unknown): void => {
         onSettled()
-        if (one.role === 'relay') this.#noteRelayed(error, one.settledAt)
+        if (one.role === 'relay') this.#recordRelayed(error, one.settledAt)
         if (one.handlers === 0 && !isAnyCancellationError(error)) this.#rejections.set(one, error)
       }
       void unwatched(() => one.promise.then(onSettled, onRejected))
     }
   }
 
-  #noteRelayed(error: unknown, at: number): void {
+  #recordRelayed(error: unknown, at: number): void {
     this.#relayed.set(error, Math.max(at, this.#relayed.get(error) ?? 0))
     if (isError(error) && 'suppressed' in error && 'error' in error)
-      for (const part of [error.error, error.suppressed]) this.#noteRelayed(part, at)
+      for (const part of [error.error, error.suppressed]) this.#recordRelayed(part, at)
   }
 }
 

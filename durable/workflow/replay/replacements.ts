@@ -34,7 +34,7 @@ export class Replacements {
     for (const operation of this.#begunIn(run, stored)) this.#note(operation, stored.length, false)
   }
 
-  notePassed(id: string): void {
+  markPassed(id: string): void {
     this.#passed = Math.max(this.#passed, this.#places.get(id) ?? Infinity)
   }
 

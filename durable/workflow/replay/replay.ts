@@ -4,7 +4,7 @@ import { copyValue } from '../../../rpc/codec/codec.ts'
 import { nameOf, quoteName } from '../../kind/run-names.ts'
 import type { Definition } from '../../kind/workflow-definition.ts'
 import { isRemoved } from '../format/changes.ts'
-import type { Ending, Journal, OperationEntry } from '../format/journal.ts'
+import type { OperationResult, Journal, OperationEntry } from '../format/journal.ts'
 import { Replacements } from './replacements.ts'
 import { RetryPoints } from './retry-points.ts'
 import { type GroupMark, nurseryOf, type Run, waitsOf } from '../format/run.ts'
@@ -106,7 +106,7 @@ export class Replay {
   }
 
   /** The ending that `changes` gives an operation whose place this run has passed. */
-  added(type: Type, id: string): Ending | undefined {
+  added(type: Type, id: string): OperationResult | undefined {
     const { added } = this.#definition
     return this.#mayBeNew(type, id) && added.has(nameOf(id))
       ? { value: ownCopyOf(added.get(nameOf(id))), isAdded: true }
@@ -114,7 +114,7 @@ export class Replay {
   }
 
   /** Says why an operation must not begin yet. */
-  describeMisfit(type: Type, id: string): string {
+  describeMismatch(type: Type, id: string): string {
     const [unused = ''] = this.#unused
     const renaming = `If it was renamed, declare changes: { renamed: { ${quoteName(unused)}: ${quoteName(id)} } }. `
     const mayBeRenamed = this.#typeOf(unused) === type && nameOf(unused) !== nameOf(id)

@@ -31,7 +31,7 @@ export class RetryPoints {
     return last?.setsTime === false ? last.at! : 0
   }
 
-  notePassed(id: string): void {
+  markPassed(id: string): void {
     for (const { ahead, reached } of this.#points) if (ahead.delete(id) && ahead.size === 0) reached.resolve()
   }
 

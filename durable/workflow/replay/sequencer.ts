@@ -9,7 +9,7 @@ import { Turn } from '../../transaction/turn.ts'
 import type { Surroundings } from './branches.ts'
 import { currentSite, placeOfError, showCallSite, showPlace } from '../format/call-site.ts'
 import { type Effects, never } from './effects.ts'
-import type { Ending, OperationEntry } from '../format/journal.ts'
+import type { OperationResult, OperationEntry } from '../format/journal.ts'
 import { NAMESAKE_CURE, Namesakes } from './namesakes.ts'
 import type { Operation, StepOperation } from '../format/operation-types.ts'
 import { afterMicrotasks, type PromiseWatch } from './promise-watch.ts'
@@ -60,10 +60,10 @@ export class Sequencer {
     this.#steps = new Steps(replay, watch, {
       untilFree: () => this.#queue,
       run: (group) => this.#runSteps(group),
-      misfit: (problem) => this.misfit(problem),
+      replayMismatch: (problem) => this.replayMismatch(problem),
       warn: (text) => effects.warn(text),
-      onEnding: (ending) => this.#notePassed(ending),
-      onAnswer: (member) => this.#noteAnswered(member),
+      onEnding: (ending) => this.#markPassed(ending),
+      onAnswer: (member) => this.#recordAnswered(member),
       skipReplacement: (operation) => this.#skipReplacement(operation),
     })
   }
@@ -71,7 +71,7 @@ export class Sequencer {
   /** Serves `flow.now()`. */
   readTime(): number {
     this.#timeRead = this.time
-    this.#effects.observer?.noteTimeRead(this.time)
+    this.#effects.observer?.recordTimeRead(this.time)
     if (this.#replay.isOver && this.time < this.#replay.retries.withheldTime)
       this.#effects.warn(
         `gets the time from before its retry from flow.now()${showCallSite(currentSite())}, because its failed step may have passed that to an entity. Where a step needs the present, use Date.now() inside it`,
@@ -80,7 +80,7 @@ export class Sequencer {
   }
 
   /** Runs a step, together with any others that are open. */
-  step(operation: StepOperation, given: StepCode, around: Surroundings): Promise<Ending> {
+  step(operation: StepOperation, given: StepCode, around: Surroundings): Promise<OperationResult> {
     if (!this.#admits(operation, around)) return never()
     const ending = this.#take(operation)
     const branch = this.#checkNamesakes(operation, given, ending)
@@ -105,7 +105,7 @@ export class Sequencer {
   }
 
   /** Runs an operation that nothing may overlap. */
-  async alone(operation: Operation, around: Surroundings): Promise<Ending> {
+  async alone(operation: Operation, around: Surroundings): Promise<OperationResult> {
     if (this.#watch.mayHaveStragglers && Turn.current() === undefined) await this.#steps.untilQuiet()
     if (!this.#admits(operation, around)) return await never()
     // The code may still await the promise of a step itself after this wait.
@@ -117,12 +117,12 @@ export class Sequencer {
     this.#site = this.#replay.hasEnded(operation.id) ? undefined : currentSite()
     const ending = await ended
     this.#wait = undefined
-    this.#notePassed(ending)
+    this.#markPassed(ending)
     return this.#isHalted ? await never() : this.#answer(operation, ending)
   }
 
   /** Runs a start or cancel of children after those before it. */
-  async queued(operation: Operation, around: Surroundings): Promise<Ending> {
+  async queued(operation: Operation, around: Surroundings): Promise<OperationResult> {
     const { group, answering } = this.#steps
     if (this.#watch.mayHaveStragglers && (group ?? answering) !== undefined && Turn.current() === undefined)
       await this.#steps.untilQuiet()
@@ -162,10 +162,11 @@ export class Sequencer {
     if (this.#isHalted) return await never()
     const open = this.#wait?.id ?? (hasThrown ? undefined : this.#openStep()) ?? this.blocks.at(-1)
     if (open !== undefined)
-      return await this.misfit(
+      return await this.replayMismatch(
         `the function has ${hasThrown ? 'thrown' : 'returned'} during ${describe(open, this.#site)}: await each operation and branch, also the losers of a race, and write await Promise.all(items.map(…)) instead of items.forEach(…)`,
       )
-    if (this.#openShields > 0) return await this.misfit('the function has returned during a flow.shield: await that')
+    if (this.#openShields > 0)
+      return await this.replayMismatch('the function has returned during a flow.shield: await that')
     this.#halt()
     await this.#steps.ended
     await afterMicrotasks()
@@ -175,16 +176,16 @@ export class Sequencer {
     else await this.#refuseUnhandled(unhandled.error)
   }
 
-  misfit(problem: string): Promise<never> {
+  replayMismatch(problem: string): Promise<never> {
     this.#halt()
-    return this.#watch.outside(() => this.#effects.misfit(problem))
+    return this.#watch.outside(() => this.#effects.replayMismatch(problem))
   }
 
   /** A replay may go past such a race, because release 0.6.0 has done so. */
   refuseLateRace(): void {
     if (this.#replay.isBeforeOrderMark || this.#isHalted) return
     const race = `a Promise.race or Promise.any${showCallSite(currentSite())}`
-    void this.misfit(`${race} comes after the wave in which its steps have ended: ${RACE_CURE}`)
+    void this.replayMismatch(`${race} comes after the wave in which its steps have ended: ${RACE_CURE}`)
   }
 
   /** One branch's error ends the function. The others get `Cancelled` from their next steps, and can clean up. */
@@ -200,7 +201,7 @@ export class Sequencer {
   #refuseUnhandled(error: unknown): Promise<never> {
     this.#halt()
     if (this.#hasRunSteps) return this.#watch.outside(() => this.#effects.replay!())
-    return this.misfit(
+    return this.replayMismatch(
       `${this.#describeUnhandled(error)}: catch its error, or await it, as in await Promise.all(items.map(…)) instead of items.forEach(…)`,
     )
   }
@@ -213,12 +214,12 @@ export class Sequencer {
   }
 
   /** Returns the branch to store with a step, if its number depends on timing. */
-  #checkNamesakes({ id }: StepOperation, { name }: StepCode, stored: Ending | undefined): string | undefined {
+  #checkNamesakes({ id }: StepOperation, { name }: StepCode, stored: OperationResult | undefined): string | undefined {
     const { branch, maySwap, hasSwapped } = this.#namesakes.check(name, id, stored, this.#steps.group !== undefined)
     if (maySwap !== true && hasSwapped !== true) return branch
     const calls = `calls several steps ${describe(id, currentSite())} in an order that depends on timing`
     if (hasSwapped === true)
-      void this.misfit(
+      void this.replayMismatch(
         `it ${calls}, and this replay would swap their results. For new runs, ${NAMESAKE_CURE}. For this one, 'greenroom runs retry' replays it again`,
       )
     else this.#effects.warn(`${calls}, so a replay could swap their results: ${NAMESAKE_CURE}`)
@@ -230,7 +231,7 @@ export class Sequencer {
     return this.#watch.pauseFor(() => this.#effects.runSteps(group, this.blocks), true)
   }
 
-  #perform(operation: Operation, blocks: readonly string[]): Promise<Ending> {
+  #perform(operation: Operation, blocks: readonly string[]): Promise<OperationResult> {
     return this.#watch.pauseFor(() => this.#effects.perform(operation, blocks), false)
   }
 
@@ -245,7 +246,7 @@ export class Sequencer {
     const isNewWait = operation.type !== 'step' && !this.#replay.hasEnded(operation.id)
     if (this.#steps.hasFunctionThrown && isNewWait && around.scopes[0] === RUN_SCOPE) return false
     const mistake = this.#findMistake(operation, around)
-    if (mistake !== undefined) void this.misfit(`${describe(operation.id, currentSite())} ${mistake}`)
+    if (mistake !== undefined) void this.replayMismatch(`${describe(operation.id, currentSite())} ${mistake}`)
     else if (operation.type !== 'step') this.#steps.releaseAll()
     return mistake === undefined
   }
@@ -265,7 +266,7 @@ export class Sequencer {
     return this.#steps.group?.members[0]!.operation.id
   }
 
-  async #match(operation: Operation): Promise<Ending> {
+  async #match(operation: Operation): Promise<OperationResult> {
     const { type, id } = operation
     const entry = this.#take(operation) ?? (this.#replay.isOver ? this.#skipReplacement(operation) : undefined)
     if (this.#isHalted) return await never()
@@ -275,38 +276,38 @@ export class Sequencer {
     if (added !== undefined) return added
     if (operation.type === 'start' && this.#replay.isReopened(operation.nursery))
       return await this.#perform({ ...operation, isRetried: true }, this.#replay.openNurseries)
-    return await this.misfit(this.#replay.describeMisfit(type, id))
+    return await this.replayMismatch(this.#replay.describeMismatch(type, id))
   }
 
   /** Gives an added operation its declared value if it may repeat a removed one. If that has only begun, an operator decides. */
-  #skipReplacement({ type, id }: Operation): Ending | undefined {
+  #skipReplacement({ type, id }: Operation): OperationResult | undefined {
     const replaced = this.#replay.replacements?.find({ type, id })
     const added = replaced && this.#replay.added(type, id)
     if (replaced === undefined || added === undefined || this.#isHalted) return undefined
     if (replaced.isFinished) this.#effects.warn(`uses a declared value, because it has finished ${replaced.advice}`)
-    else void this.misfit(`it may have begun ${replaced.advice}. If not, use 'greenroom runs retry'`)
+    else void this.replayMismatch(`it may have begun ${replaced.advice}. If not, use 'greenroom runs retry'`)
     return added
   }
 
-  #noteAnswered(member: Member): void {
+  #recordAnswered(member: Member): void {
     const { operation, ending } = member
     if (isObject(ending!.error)) this.#failedSteps.set(ending!.error, member)
-    this.#effects.observer?.noteAnswered(operation, ending!)
+    this.#effects.observer?.recordAnswered(operation, ending!)
   }
 
-  #answer(operation: Operation, ending: Ending): Ending {
-    this.#watch.noteAnswer()
-    this.#effects.observer?.noteAnswered(operation, ending)
+  #answer(operation: Operation, ending: OperationResult): OperationResult {
+    this.#watch.recordAnswer()
+    this.#effects.observer?.recordAnswered(operation, ending)
     return ending
   }
 
   #take(operation: Operation): OperationEntry | undefined {
     const { type, id } = operation
-    this.#effects.observer?.noteAsked(operation)
+    this.#effects.observer?.recordAsked(operation)
     const entry = this.#replay.take(id)
     if (entry === undefined) return undefined
     if (entry.type !== type)
-      void this.misfit(
+      void this.replayMismatch(
         `the code makes a ${type} of '${id}', which was a ${entry.type} in this run: give it another name`,
       )
     // What the code has shown so far was committed then, and a step may have replaced it since.
@@ -314,14 +315,14 @@ export class Sequencer {
     return entry
   }
 
-  #notePassed({ id, at = 0, ms = 0 }: Ending): void {
-    if (id !== undefined) this.#replay.replacements?.notePassed(id)
+  #markPassed({ id, at = 0, ms = 0 }: OperationResult): void {
+    if (id !== undefined) this.#replay.replacements?.markPassed(id)
     if (id !== undefined) this.#passForRetries(id)
     this.time = Math.max(this.time, at + ms)
   }
 
   #passForRetries(id: string): void {
-    this.#replay.retries.notePassed(id)
+    this.#replay.retries.markPassed(id)
     this.time = Math.max(this.time, this.#replay.retries.time)
   }
 }

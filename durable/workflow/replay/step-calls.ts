@@ -42,7 +42,7 @@ export class StepCalls implements StepRequests {
     return { workflow, key }
   }
 
-  noteCall(path: string, name: string, callId: string): CallingStep {
+  countCall(path: string, name: string, callId: string): CallingStep {
     this.hasSentTime ||= this.#hasReadTime?.() === true
     this.#counts ??= new Map()
     const place = (this.#counts.get(`${name} ${path}`) ?? 0) + 1
@@ -70,7 +70,7 @@ export class StepCalls implements StepRequests {
         return await request()
       } catch (error) {
         if (!(await this.#isOutage(error, since, scope))) throw error
-        this.#noteOutage(error, mayRepeat)
+        this.#recordOutage(error, mayRepeat)
         if (!mayRepeat) throw error
       }
       await pause(OUTAGE_PAUSE_MS, { timer: startRealTimer, scopes: [scope] })
@@ -88,7 +88,7 @@ export class StepCalls implements StepRequests {
     return mayBeOutage(error) && (await untilCancelled(scope, this.#heartbeat.hasFailedSince(since)))
   }
 
-  #noteOutage(error: unknown, isWaiting: boolean): void {
+  #recordOutage(error: unknown, isWaiting: boolean): void {
     if (isWaiting && this.#outage === undefined) this.#warn(`waits for the store: ${describeError(error)}`)
     if (this.#outage !== 'thrown') this.#outage = isWaiting ? 'waited' : 'thrown'
   }

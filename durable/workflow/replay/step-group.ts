@@ -1,5 +1,5 @@
 import { Condition } from '../../../node/async/condition.ts'
-import type { Ending } from '../format/journal.ts'
+import type { OperationResult } from '../format/journal.ts'
 import type { StepOperation } from '../format/operation-types.ts'
 import { type GroupMark, RUN_SCOPE } from '../format/run.ts'
 import type { StepCode } from './step.ts'
@@ -9,8 +9,8 @@ export interface Member {
   readonly operation: StepOperation
   readonly code: StepCode
   /** Gives the code the step's ending. */
-  readonly answer: (ending: Ending) => void
-  ending: Ending | undefined
+  readonly answer: (ending: OperationResult) => void
+  ending: OperationResult | undefined
 }
 
 export function hasFailed({ ending }: Member): boolean {

@@ -5,7 +5,7 @@ import { Cancelled } from '../../../node/errors/errors.ts'
 import { numberOf } from '../../kind/run-names.ts'
 import { currentBranch, showCallSite } from '../format/call-site.ts'
 import { HeldShields } from './held-shields.ts'
-import type { Ending } from '../format/journal.ts'
+import type { OperationResult } from '../format/journal.ts'
 import { afterMicrotasks, type DecidedRace, type PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
 import { hasFailed, isShielded, type Member, StepGroup } from './step-group.ts'
@@ -25,12 +25,12 @@ interface StepsHost {
   /** Resolves when the operations before a group have ended. */
   readonly untilFree: () => Promise<unknown>
   readonly run: (group: StepGroup) => Promise<void>
-  readonly misfit: (problem: string) => Promise<never>
+  readonly replayMismatch: (problem: string) => Promise<never>
   readonly warn: (text: string) => void
-  readonly onEnding: (ending: Ending) => void
+  readonly onEnding: (ending: OperationResult) => void
   /** Called for all steps of a wave before the code gets any of their answers. */
   readonly onAnswer: (member: Member) => void
-  readonly skipReplacement: (operation: Member['operation']) => Ending | undefined
+  readonly skipReplacement: (operation: Member['operation']) => OperationResult | undefined
 }
 
 export class Steps {
@@ -178,7 +178,7 @@ export class Steps {
     const split = members.filter((member) => isInRace(member) && members.length < member.ending!.group![1])
     const raced = split.find(({ operation }) => numberOf(operation.id) > 1)
     if (raced !== undefined)
-      await this.#host.misfit(
+      await this.#host.replayMismatch(
         `its steps '${raced.code.name}' were numbered in a race, and the code no longer calls them together, which could swap their results: keep them together until this run has ended`,
       )
   }
@@ -187,7 +187,7 @@ export class Steps {
   async #matchChanges({ members }: StepGroup): Promise<void> {
     for (const member of members) member.ending ??= this.#replay.added('step', member.operation.id)
     if (members.every(({ ending }) => ending === undefined))
-      await this.#host.misfit(this.#replay.describeMisfit('step', members[0]!.operation.id))
+      await this.#host.replayMismatch(this.#replay.describeMismatch('step', members[0]!.operation.id))
   }
 
   #endWave({ members }: StepGroup): void {
@@ -233,7 +233,7 @@ export class Steps {
     }
     // A shield decides what to undo, so it comes after the answers.
     if (this.#heldShields.releaseDue()) {
-      this.#watch.noteAnswer()
+      this.#watch.recordAnswer()
       await afterMicrotasks()
     }
     this.answering = undefined
@@ -254,13 +254,13 @@ export class Steps {
     const { name, site } = delayed!.code
     const text = `has delayed the step '${name}'${showCallSite(site)} until the end of a race, which its branch may have lost for that reason: ${RACE_CURE}`
     // Libraries race whole functions to limit how many run. Any winner is right then.
-    if (unfair.some(({ isWonByStep }) => isWonByStep)) await this.#host.misfit(`it ${text}`)
+    if (unfair.some(({ isWonByStep }) => isWonByStep)) await this.#host.replayMismatch(`it ${text}`)
     else this.#host.warn(text)
   }
 
   async #answerPart(part: readonly Member[]): Promise<void> {
     if (part.length === 0) return
-    this.#watch.noteAnswer()
+    this.#watch.recordAnswer()
     for (const { answer, ending } of part) answer(ending!)
     await afterMicrotasks()
   }
@@ -273,7 +273,7 @@ export class Steps {
   }
 
   #answerAtOnce(members: readonly Member[]): void {
-    this.#watch.noteAnswer()
+    this.#watch.recordAnswer()
     for (const member of members) {
       this.#host.onAnswer(member)
       member.answer(member.ending!)
@@ -300,7 +300,7 @@ export class Steps {
   /** Shields go first, because a failure may lead to a `catch` around them. */
   #releaseNext(): void {
     if (this.#heldShields.size === 0) return this.#answerAtOnce(this.#heldFailures.splice(0))
-    this.#watch.noteAnswer()
+    this.#watch.recordAnswer()
     this.#heldShields.releaseNext()
   }
 }

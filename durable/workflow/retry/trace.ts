@@ -8,7 +8,7 @@ import { decode } from '../../../rpc/codec/codec.ts'
 import { baseNameOf, firstTryOf } from '../../kind/run-names.ts'
 import { type Effects, never, type Observer } from '../replay/effects.ts'
 import { Execution } from '../replay/flow.ts'
-import type { Ending, Journal } from '../format/journal.ts'
+import type { OperationResult, Journal } from '../format/journal.ts'
 import type { Finish, Operation } from '../format/operation-types.ts'
 import type { OpenNursery, Outcome } from '../format/run.ts'
 import type { RunView } from './draft.ts'
@@ -87,7 +87,7 @@ export class Trace implements Effects, Observer {
     return this.calls.get(id)?.answeredAt ?? Infinity
   }
 
-  noteAsked(operation: Operation): void {
+  recordAsked(operation: Operation): void {
     if (this.#isFrozen) return
     const { type, id } = operation
     const entry = this.#journal.operations.get(id)
@@ -108,7 +108,7 @@ export class Trace implements Effects, Observer {
       this.#wave.push({ name: baseNameOf(id), size: entry && (entry.group?.[1] ?? 1) })
   }
 
-  noteAnswered(operation: Operation, ending: Ending): void {
+  recordAnswered(operation: Operation, ending: OperationResult): void {
     this.#isFrozen ||= ending.id === undefined && 'error' in ending && operation.id !== firstTryOf(operation.id)
     if (this.#isFrozen) return
     const call = this.calls.get(operation.id)!
@@ -123,19 +123,19 @@ export class Trace implements Effects, Observer {
     this.#followsGroup = ending.group !== undefined
   }
 
-  noteTimeRead(time: number): void {
+  recordTimeRead(time: number): void {
     this.#timeRead = time
   }
 
-  noteBlockEnded(outcome: Outcome): void {
+  recordBlockEnded(outcome: Outcome): void {
     this.#blockFailure = 'error' in outcome ? outcome : undefined
   }
 
-  noteEnded(outcome: Outcome): void {
+  recordEnded(outcome: Outcome): void {
     if ('error' in outcome) this.failure = outcome
   }
 
-  async perform(operation: Operation): Promise<Ending> {
+  async perform(operation: Operation): Promise<OperationResult> {
     if (operation.type === 'start' && operation.isRetried === true) return {}
     if (operation.type === 'join') this.failure = this.#blockFailure
     return await this.#stop()
@@ -158,7 +158,7 @@ export class Trace implements Effects, Observer {
     return await this.#stop()
   }
 
-  async misfit(problem: string): Promise<never> {
+  async replayMismatch(problem: string): Promise<never> {
     this.problem = problem
     return await this.#stop()
   }

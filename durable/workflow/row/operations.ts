@@ -190,7 +190,7 @@ function endAttempt(row: RunRow, operation: StepOperation, result: StepResult): 
   else run.isCounted = true
   if ('entry' in result) {
     row.append(result.entry)
-    noteEnd(run, operation)
+    recordEnd(run, operation)
     if (result.hasFailed) run.failedStep = id
     else run.lastStep = baseNameOf(id)
     return
@@ -343,10 +343,10 @@ function record(row: RunRow, operation: Operation, fields: Partial<OperationEntr
   const { type, id, scopes } = operation
   const at = run.wait?.id === id ? run.wait.since : now
   row.append({ type, id, at, ms: now - at, ...shieldField(scopes), ...fields })
-  noteEnd(run, operation)
+  recordEnd(run, operation)
 }
 
-function noteEnd(run: Run, operation: Operation): void {
+function recordEnd(run: Run, operation: Operation): void {
   const { id } = operation
   setWaits(run, undefined, otherRetries(run, operation))
   run.failedStep = undefined

@@ -39,7 +39,7 @@ export function leave(row: RunRow, fence: Fence): void {
 }
 
 /** Passes a run to the next replica. If none is left, the run is stuck, and this returns true. */
-export function misfit(row: RunRow, fence: Fence, problem: string): boolean {
+export function replayMismatch(row: RunRow, fence: Fence, problem: string): boolean {
   const { run, host, kind, self } = row
   // The code can make a mistake after the run has begun to wait.
   const isWaiting = run.status === 'waiting' && run.id === fence.id && run.progress === fence.progress

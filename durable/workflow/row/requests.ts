@@ -10,7 +10,7 @@ import { nextTicket } from '../../kind/start-order.ts'
 import { pathOf } from '../../store/format.ts'
 import { cancelOfChildren } from '../format/cancels.ts'
 import { awaitNewName } from '../format/changes.ts'
-import { noteEndInTime } from '../format/deadlines.ts'
+import { undoTimeoutIfInTime } from '../format/deadlines.ts'
 import { type ChildEntry, readEntries } from '../format/journal.ts'
 import { checkJournalRoom, parentOf } from './operations.ts'
 import type { RunRow } from './run-row.ts'
@@ -122,7 +122,7 @@ export function childEnded(
       : nursery.isRace && status === 'done'
         ? 'winner'
         : undefined
-  if (endedAt < nursery.deadline && !isExpected) noteEndInTime(nursery, cause !== undefined)
+  if (endedAt < nursery.deadline && !isExpected) undoTimeoutIfInTime(nursery, cause !== undefined)
   if (cause !== undefined) nursery.cause ??= cause
   if (nursery.cause !== undefined) row.doubtDriver()
 }

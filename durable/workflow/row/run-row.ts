@@ -8,7 +8,7 @@ import { isSameReplica, type ReplicaId } from '../../routing/replica-id.ts'
 import { Transaction } from '../../transaction/transaction.ts'
 import { newId } from '../../transaction/turn.ts'
 import { cancelOfChildren } from '../format/cancels.ts'
-import { noteOldNames } from '../format/changes.ts'
+import { storeOldNames } from '../format/changes.ts'
 import { deadlineOf, isReady, passDeadlines } from '../format/deadlines.ts'
 import { append, encodeValue, type Entry, MAX_RUN_VALUE_BYTES } from '../format/journal.ts'
 import { place, type Placement, SHARED_PLACEMENT } from '../format/placement.ts'
@@ -57,7 +57,7 @@ export class RunRow extends WorkflowRow {
 
   /** Begins the journal of a run or a round. @throws as {@link storeArguments} does */
   appendArguments(args: readonly unknown[]): void {
-    noteOldNames(this.definition, this.run)
+    storeOldNames(this.definition, this.run)
     this.storeArguments(args)
   }
 
@@ -244,7 +244,7 @@ export class RunRow extends WorkflowRow {
     if (run.isDispatched !== true) this.send(this.kind.name, run.tenant!, '$release', slot)
     run.isDispatched = false
     if (run.status === 'queued') this.afterCommit(() => queue.report(['free', slot, true]))
-    else this.afterCommit(() => queue.worker.noteReleased(path, slot, run))
+    else this.afterCommit(() => queue.worker.reportRelease(path, slot, run))
   }
 
   #passCancelOn(nursery: OpenNursery): void {

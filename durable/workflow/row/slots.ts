@@ -19,7 +19,7 @@ export function take(row: RunRow, id: string, grant: TokenGrant, placement?: Pla
   }
   // The answer to the first commit may have been lost, and only a change starts a driver.
   run.wakes += 1
-  if (isDrivenBy(run, row.host.replica)) row.afterCommit(() => queue.worker.noteTaken(path, id, grant))
+  if (isDrivenBy(run, row.host.replica)) row.afterCommit(() => queue.worker.onSlotTaken(path, id, grant))
   return 'taken'
 }
 

@@ -16,8 +16,8 @@ interface RowQueue {
   report(report: Report): void
   readonly worker: {
     admit(path: string): boolean
-    noteTaken(path: string, id: string, grant: TokenGrant): void
-    noteReleased(path: string, id: string, run: Run): void
+    onSlotTaken(path: string, id: string, grant: TokenGrant): void
+    reportRelease(path: string, id: string, run: Run): void
   }
 }
 
@@ -100,7 +100,7 @@ export abstract class WorkflowRow {
   }
 
   /** Notes that the timer has fired and is gone. The next one is then set even if it has the same time. */
-  noteTimerFired(): void {
+  forgetFiredTimer(): void {
     this.#state.timerAt = Infinity
   }
 
