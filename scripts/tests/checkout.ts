@@ -25,14 +25,6 @@ export function changedSince(folder: string, revision: string): string[] {
   ]
 }
 
-/** The uncommitted files, and then the files of each of the last commits, newest first. */
-export function latestChanges(folder: string, commits: number): string[][] {
-  if (!hasHistory(folder)) return []
-  const hashes = gitList(folder, 'log', '--no-merges', `--max-count=${commits}`, '--format=%H')
-  const committed = hashes.map((hash) => gitList(folder, 'diff-tree', '-r', '--name-only', '--no-commit-id', hash))
-  return [changedSince(folder, 'HEAD'), ...committed]
-}
-
 /** False for sources that came as an archive. */
 function hasHistory(folder: string): boolean {
   return existsSync(join(folder, '.git'))

@@ -76,13 +76,13 @@ export class Inputs {
     return files.concat(...areas.map((area) => this.#sourcesOf(area)))
   }
 
-  /** An area's sources, and what they import. The imports of `cli/` are left out: like the core, it lists all areas. */
+  /** An area's sources, and what they import. In `cli/` only the features' commands count, since the rest lists all areas. */
   #sourcesOf(area: Area): readonly string[] {
     if (!this.#byArea.has(area)) {
       const sources = this.#outsideCore.filter((path) => areaOfSource(path) === area)
       this.#byArea.set(
         area,
-        this.#reach(sources, (path) => !path.startsWith('cli/')),
+        this.#reach(sources, (path) => !path.startsWith('cli/') || /^cli\/(durable|deploy|features)\//.test(path)),
       )
     }
     return this.#byArea.get(area)!

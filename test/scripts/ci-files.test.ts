@@ -36,15 +36,6 @@ test('other process and cluster files fill the budget, the cheapest first', () =
   expect(chosen({ [GUARANTEE]: 0.5, [CALLS]: 0.4, [ENTITIES]: 0.3 })).toEqual([...REQUIRED, ENTITIES])
 })
 
-test('files that the latest changes affect go first, and a change to the core does not hide them', () => {
-  const shares = { [CALLS]: 0.6, [ENTITIES]: 0.61 }
-  commit(directory.path, PROJECT)
-  commit(directory.path, { 'durable/a.ts': '', 'rpc/a.ts': '' })
-  expect(chosen(shares)).toEqual([...REQUIRED, ENTITIES])
-  commit(directory.path, { [CALLS]: 'changed' })
-  expect(chosen(shares)).toEqual([...REQUIRED, CALLS])
-})
-
 test('a lost table of guarantees is an error, not a shorter run', () => {
   commit(directory.path, { ...PROJECT, 'CONTRIBUTING.md': '' })
   expect(() => chosen({})).toThrow('no table of guarantees')
