@@ -1,5 +1,5 @@
 // The JSON between the dashboard's server and its page. The page is compiled apart, so this file imports no Node code.
-// Features add fields to `Update`, `ActorRow` and `Reading`, and declare them in their own `cli/messages.ts`.
+// Features add fields to `Update`, `ActorRow` and `Reading`, and declare them in their own `messages.ts`.
 import type { PatternStats } from '../../../telemetry/pattern-stats.ts'
 
 /** Milliseconds between two lines of an idle live stream. A page reconnects after four are missing. @limit Internal */
