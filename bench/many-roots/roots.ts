@@ -23,6 +23,7 @@ const WORK_MS = isBrief ? 0 : 20_000
 const IDLE_MS = isBrief ? 1_000 : 30_000
 /** Milliseconds that a suspicion may last in an overloaded mesh. */
 const VERDICT_MS = isBrief ? 0 : 2 * profiles.lan.suspicion.max
+const SLOW_MESSAGE_PERIOD_MS = isBrief ? 1_000 : 30_000
 const ROOTS_A_STEP = 10
 /** The machine is calm when this share of its CPU time is idle for a second. */
 const CALM_SHARE = 0.15
@@ -93,12 +94,12 @@ async function mostRoots(): Promise<Reading> {
   await step('the hosts start', () => mesh.start(CODE_HOSTS, { atOnce: AT_ONCE, upTo: CODE_HOSTS }))
   const load = new Load(mesh)
   await step('the service is deployed', () => load.deploy())
+  await step('the hosts subscribe', () => load.subscribe())
   while (mesh.roots.length < MOST)
-    await step(`${mesh.roots.length + ROOTS_A_STEP} roots run`, () => addRoots(mesh, ROOTS_A_STEP))
+    await step(`${mesh.roots.length + ROOTS_A_STEP} roots run`, () => addRoots(mesh, load, ROOTS_A_STEP))
   await step('all know each other', () => mesh.untilAgreed())
   const started = mesh.roots.length
-  await step('all subscribe', () => load.subscribe())
-  load.startMessages()
+  load.startMessages(SLOW_MESSAGE_PERIOD_MS)
   const survivors = mesh.roots.slice(1, -10)
   await Promise.all([
     step('the survivors call', () => load.callService(survivors)),
@@ -116,9 +117,10 @@ async function mostRoots(): Promise<Reading> {
 }
 
 /** A join costs CPU time in every root, and here they share one machine. So each waits until the last is paid for. */
-async function addRoots(mesh: ManyRoots, count: number): Promise<void> {
+async function addRoots(mesh: ManyRoots, load: Load, count: number): Promise<void> {
   for (let added = 0; added < count; added += 1) {
-    await mesh.add()
+    const root = await mesh.add()
+    await load.addSubscriber(root)
     await untilCalm()
   }
 }

@@ -25,6 +25,8 @@ export class Load {
   readonly #mesh: ManyRoots
   readonly #publisher: Root
   readonly #deployed: readonly Root[]
+  /** For each late subscriber, the number of messages before its subscription. */
+  readonly #earlierMessages = new Map<Root, number>()
   #messages = 0
   #publishing: Promise<void> | undefined
   #isStopped = false
@@ -42,9 +44,15 @@ export class Load {
     await this.#mesh.askAll('untilReceived', this.#messages)
   }
 
-  startMessages(): void {
+  /** Subscribes a root that has joined since {@link subscribe}. Call it before {@link startMessages}. */
+  async addSubscriber(root: Root): Promise<void> {
+    this.#earlierMessages.set(root, this.#messages)
+    await root.ask('subscribe', TOPIC)
+  }
+
+  startMessages(periodMs = MESSAGE_PERIOD_MS): void {
     const publishInTurn = async (): Promise<void> => {
-      while (!this.#isStopped) await Promise.all([this.#publish(), delay(MESSAGE_PERIOD_MS)])
+      while (!this.#isStopped) await Promise.all([this.#publish(), delay(periodMs)])
     }
     this.#publishing = publishInTurn()
     // `stop` reports a failure.
@@ -80,12 +88,13 @@ export class Load {
     this.#isStopped = true
     await this.#publishing
     await mesh.askAll('stopCalls')
-    await mesh.askAll('untilReceived', this.#messages)
+    const due = mesh.roots.map((root) => this.#messages - (this.#earlierMessages.get(root) ?? 0))
+    await Promise.all(mesh.roots.map((root, index) => root.ask('untilReceived', due[index]!)))
     const works = await mesh.askAll('work')
     return {
       calls: works.reduce((sum, { calls }) => sum + calls, 0),
       failures: works.flatMap(({ failures }) => failures),
-      lost: works.reduce((sum, { received }) => sum + this.#messages - received, 0),
+      lost: works.reduce((sum, { received }, index) => sum + Math.abs(due[index]! - received), 0),
       wronglyRemoved: await mesh.wronglyRemoved(),
     }
   }

@@ -147,11 +147,13 @@ export class ManyRoots implements AsyncDisposable {
   }
 
   /** Starts a root on the next host, and waits until it knows all others. */
-  async add(): Promise<void> {
+  async add(): Promise<Root> {
     const { hosts } = this.network
     await this.#startOn(hosts[this.roots.length]!, { join: [`${hosts[0]!.address}:4001`] })
     const names = this.roots.map(({ name }) => name)
-    await this.roots.at(-1)!.ask('untilRoots', names)
+    const root = this.roots.at(-1)!
+    await root.ask('untilRoots', names)
+    return root
   }
 
   async askAll<C extends keyof RootCommands>(
