@@ -11,22 +11,31 @@ const ALL_FILE = /[\\/](forkJoin|combineLatest|zip|toArray)\.js$/
 /** Libraries' names for functions that wait for every branch. A join with any other name counts as a race. */
 const ALL_FUNCTION = /(^p?|\.)(all|settle|props|map|each|filter|parallel|awaitable$)/i
 
-/** A promise that the program or a library settles by hand, and what it has done right after constructing that. */
+/** Promises that the program or a library settles by hand, and the branches that may settle them. */
 interface Constructed {
-  readonly promise: Watched
-  /** The results of its calls of `then`. */
+  promises: Watched[]
+  /** The results of calls of `then`. */
   readonly chains: Watched[]
-  /** The steps that async functions await inside the executor. */
+  /** The steps that async functions await. */
   readonly steps: Set<Watched>
 }
 
 export class CustomRaces {
   #rivals: Watched[] = []
-  /** Those of this turn, and the one whose sources the code may be adding. */
+  /** One entry for each promise of this turn. */
   readonly #constructed: Constructed[] = []
+  /** The promise that the program has last constructed in this turn. */
   #current: Constructed | undefined
   /** By function, the promise that a library has last constructed in this turn. */
   readonly #ofLibraries = new Map<string, Constructed>()
+  /** Each file's pending promises, for branches that a later callback adds. Its stack does not show their promise. */
+  readonly #ofFiles = new Map<string | null | undefined, Constructed>()
+  readonly #countUnawaitedCalls: () => number
+
+  /** @param countUnawaitedCalls counts this turn's calls of async functions that nothing awaits */
+  constructor(countUnawaitedCalls: () => number) {
+    this.#countUnawaitedCalls = countUnawaitedCalls
+  }
 
   get isOpen(): boolean {
     this.endTurn()
@@ -35,17 +44,20 @@ export class CustomRaces {
   }
 
   get isConstructing(): boolean {
-    return this.#current !== undefined || this.#ofLibraries.size > 0
+    return this.#current !== undefined || this.#ofFiles.size > 0
   }
 
   /** @param frames the stack of the code that constructs the promise */
   recordConstructed(promise: Watched, frames: readonly NodeJS.CallSite[]): void {
-    const constructed: Constructed = { promise, chains: [], steps: new Set() }
+    const constructed: Constructed = { promises: [promise], chains: [], steps: new Set() }
     this.#constructed.push(constructed)
     this.#current = isCalledByProgram(frames) ? constructed : undefined
     const caller = callerIn(frames)
-    if (this.#current === undefined && caller !== undefined && !ALL_FUNCTION.test(caller.getFunctionName() ?? ''))
-      this.#ofLibraries.set(functionOf(caller), constructed)
+    if (caller === undefined || ALL_FUNCTION.test(caller.getFunctionName() ?? '')) return
+    if (this.#current === undefined) this.#ofLibraries.set(functionOf(caller), constructed)
+    const file = caller.getFileName()
+    if (!this.#ofFiles.has(file)) this.#ofFiles.set(file, { promises: [], chains: [], steps: new Set() })
+    this.#ofFiles.get(file)!.promises.push(promise)
   }
 
   /** The steps so far belong to a built-in join, as when a hand-made timeout wraps a `Promise.all`. */
@@ -58,20 +70,31 @@ export class CustomRaces {
     if (isInLibrarysRace(frames)) return void this.#rivals.push(handled)
     const names = frames.map((frame) => frame.getFunctionName())
     const constructed = isCalledByProgram(frames) ? this.#current : this.#findInLibrary(frames)
-    if (chain !== undefined && names[0] === 'then') constructed?.chains.push(chain)
-    else if (handled.role === 'operation' && names.includes('Promise'))
-      (constructed ?? this.#current)?.steps.add(handled)
+    const ofFile = hasFile(frames, ALL_FILE) ? undefined : this.#ofFiles.get(callerIn(frames)?.getFileName())
+    const isInExecutor = handled.role === 'operation' && names.includes('Promise')
+    if (chain !== undefined && names[0] === 'then') (constructed ?? ofFile)?.chains.push(chain)
+    else if (isInExecutor) (constructed ?? this.#current ?? ofFile)?.steps.add(handled)
+    else ofFile?.steps.add(handled)
   }
 
-  /** A constructed promise may be a race if several branches end in it, and so in chains that nothing awaits. */
   endTurn(): void {
     this.#current = undefined
     this.#ofLibraries.clear()
-    for (const { promise, chains, steps } of this.#constructed.splice(0)) {
-      const ends = chains.filter(({ handlers }) => handlers === 0)
-      const branches = Math.max(steps.size, new Set(ends.map(startOf)).size)
-      if (branches > 1 && isPending(promise)) this.#rivals = this.#rivals.concat(ends, [...steps])
+    for (const constructed of this.#constructed.splice(0)) this.#collectRivals(constructed, Infinity)
+    for (const [file, constructed] of this.#ofFiles) {
+      this.#collectRivals(constructed, this.#countUnawaitedCalls())
+      if (constructed.promises.length === 0) this.#ofFiles.delete(file)
     }
+  }
+
+  /** A branch that nothing awaits can only settle a constructed promise. With more branches than promises, some race. */
+  #collectRivals(constructed: Constructed, unawaitedCalls: number): void {
+    constructed.promises = constructed.promises.filter(isPending)
+    const { promises, chains, steps } = constructed
+    const ends = chains.splice(0).filter(({ handlers }) => handlers === 0)
+    const branches = Math.max(Math.min(steps.size, unawaitedCalls), new Set(ends.map(startOf)).size)
+    if (promises.length > 0 && branches > promises.length) this.#rivals = this.#rivals.concat(ends, [...steps])
+    steps.clear()
   }
 
   /** Libraries construct many promises, so one counts only while the function that has constructed it runs. */

@@ -7,7 +7,15 @@ import { type CancelScope, currentScope } from '../../../node/scopes/cancel-scop
 import { isAnyCancellationError } from '../../../node/scopes/cancellation-errors.ts'
 import { callersOf, callingBuiltIn } from '../format/call-site.ts'
 import { CustomRaces } from './custom-races.ts'
-import { isPending, isUnusedResult, Records, type Role, roleOf, type Watched } from './watched-promise.ts'
+import {
+  isPending,
+  isUnawaitedCall,
+  isUnusedResult,
+  Records,
+  type Role,
+  roleOf,
+  type Watched,
+} from './watched-promise.ts'
 
 export interface DecidedRace {
   /** False if the winner is a function, or a library's promise. */
@@ -19,7 +27,7 @@ export interface DecidedRace {
 /** A library's race is at most so many frames above its calls of `then`. */
 const RACE_FRAMES = 40
 
-/** By the scope of each function whose code may be running. */
+/** The watches of workflow functions whose code may be running, by their cancel scopes. */
 const active = new Map<CancelScope, PromiseWatch>()
 let settlements = 0
 let stopHooks: (() => void) | undefined
@@ -29,11 +37,11 @@ let isIgnoring = false
 export class PromiseWatch {
   /** Whether the running code has waited for a timer or for I/O since it last got an answer. */
   isLate = false
-  /** Counts how often the code has come to rest. */
+  /** Counts the turns of the code. A turn ends when no microtask is left. */
   turn = 0
   /** Set if branches may be going on after a failure has ended their `Promise.all`. Their steps are then no mistake. */
   mayHaveStragglers = false
-  readonly customRaces = new CustomRaces()
+  readonly customRaces = new CustomRaces(() => this.#created.filter(isUnawaitedCall).length)
   /** The operations that the code has called since the last answer. */
   #called: Watched[] = []
   /** The joins that have settled since the last answer. */
@@ -71,7 +79,7 @@ export class PromiseWatch {
     return this.#ended.length > 0
   }
 
-  /** The same for a join whose branches are not known. */
+  /** Whether a join with unknown branches has settled since the last answer. */
   get followsUnknownJoin(): boolean {
     return this.#ended.some(({ role }) => role !== 'all')
   }
@@ -82,7 +90,7 @@ export class PromiseWatch {
     return this.hasOpenJoin && this.#orphans.length === 0
   }
 
-  /** Those that the last answer has decided. */
+  /** The races that the last answer has decided. */
   get decidedRaces(): DecidedRace[] {
     const inputsOfRaces = this.#ended.filter(({ role }) => role === 'race').map(({ inputs }) => inputs!)
     return inputsOfRaces.map((inputs) => ({
@@ -189,14 +197,14 @@ export class PromiseWatch {
     if (inputs !== undefined || role === 'custom') this.#joins.add(one)
     if (role === 'custom') this.customRaces.recordConstructed(one, callersOf(PromiseWatch.#onInit, 2))
     if (inputs !== undefined) this.customRaces.recordJoin()
-    // Such a join handles its inputs right after its creation.
+    // A built-in join handles its inputs right after its creation.
     if (parent === undefined || parent === this.#lastJoin) this.#lastJoin = inputs && one
     else if (this.#lastJoin !== undefined) this.#addInput(this.#lastJoin, parent)
     else this.#findCustomRace(parent, one)
     this.#scheduleTick()
   }
 
-  /** It takes a stack only where several steps may be racing. */
+  /** Stack traces are costly, so this takes one only where several steps may be racing. */
   #findCustomRace(handled: Watched | undefined, chain?: Watched): void {
     if (handled === undefined || handled.origin === 'custom' || !isPending(handled)) return
     if (this.#called.length < (this.customRaces.isConstructing ? 1 : 2)) return

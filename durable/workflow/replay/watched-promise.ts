@@ -62,6 +62,11 @@ export function isUnusedResult(one: Watched): boolean {
   return one.origin === 'operation' && !isPending(one) && one.handlers === 1
 }
 
+/** Whether a promise is the pending result of an async function, and nothing awaits it. */
+export function isUnawaitedCall(one: Watched): boolean {
+  return one.role === 'plain' && one.parent === undefined && one.handlers === 0 && isPending(one)
+}
+
 export function roleOf(creator: NodeJS.CallSite | undefined): Role {
   // This serves `for await` over a list of promises.
   if (creator?.getTypeName() === 'Async-from-Sync Iterator') return 'relay'

@@ -226,9 +226,18 @@ describe('a race', () => {
     'c=>new Promise((r,j)=>c.forEach(f=>f().then(r,j)))',
     'c=>new Promise(r=>c.forEach(async f=>r(await f())))',
     'c=>{let d=Promise.withResolvers();for(let p of c.map(f=>f()))Promise.resolve(p).then(d.resolve);return d.promise}',
-  ])('of a minified library gives the step that ended first: %s', async (code) => {
-    const program: Program = (step) => packaged(code)(['slow', 'quick'].map((name) => () => step(name)))
-    expect(await runAndReplay(witness().play(program))).toEqual(['quick', 'quick'])
+    'c=>new Promise(r=>Promise.resolve().then(()=>c.forEach(f=>f().then(r))))',
+    'c=>new Promise(r=>queueMicrotask(()=>c.forEach(async f=>r(await f()))))',
+    'c=>new Promise(async r=>{await 0;for(let f of c)f().then(r)})',
+    'c=>new Promise(r=>setImmediate(()=>c.forEach(f=>f().then(r))))',
+    'c=>{let d=(()=>Promise.withResolvers())();c.forEach(async f=>d.resolve(await(async()=>await f())()));return d.promise}',
+  ])('by hand or in a minified library gives the step that ended first: %s', async (code) => {
+    const program: Program = async (step) => {
+      const branches = (suffix: string) => ['slow', 'quick'].map((name) => () => step(`${name} ${suffix}`))
+      const byHand = runInThisContext(code, { filename: '/shop/first.js' })
+      return `${await packaged(code)(branches('a'))}, ${await byHand(branches('b'))}`
+    }
+    expect(await runAndReplay(witness().play(program))).toEqual(['quick a, quick b', 'quick a, quick b'])
   })
 
   type Branch = () => Promise<unknown>
@@ -239,6 +248,10 @@ describe('a race', () => {
       (branches) => Promise.all(branches.map((branch) => withTimeout(() => branch().then(String)))),
     ],
     ["a library's timeouts", packaged('c=>Promise.all(c.map(f=>new Promise((r,j)=>f().then(r,j))))')],
+    [
+      "a library's late timeouts",
+      packaged('c=>Promise.all(c.map(f=>new Promise(r=>queueMicrotask(()=>f().then(r)))))'),
+    ],
     ["a library's all", packaged('(function all(c,n=2){return new Promise(r=>c.map(f=>f().then(()=>--n||r())))})')],
     ['a timeout around a join', (branches) => withTimeout(() => Promise.all(branches.map((branch) => branch())))],
     [
