@@ -28,8 +28,8 @@ export type { ActorLimits } from './nursery/process/limits.ts'
 export type { PlacementTarget } from './nursery/placement/host-choice.ts'
 export type { ActorStdio } from './nursery/process/actor-output.ts'
 export { nurseryReports, type ChildReport, type NurseryReport, type ShutdownStep } from './nursery/events/report.ts'
-export { runProcess } from './deploy/process/run-process.ts'
-export type { ProcessOutput, RunProcessOptions } from './deploy/process/run-process-types.ts'
+export { runProcess } from './patterns/program/run-process.ts'
+export type { ProcessOutput, RunProcessOptions } from './patterns/program/run-process-types.ts'
 export type { RestartRecord } from './nursery/events/restart-record.ts'
 
 // # Calls

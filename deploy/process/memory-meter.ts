@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
-import { hasProcFiles, listPids, type ProcessStat, readProcFile, readStat } from './proc-files.ts'
+import { hasProcFiles, listPids, type ProcessStat, readProcFile, readStat } from '../../patterns/program/proc-files.ts'
 
 /** Timeout for `ps`. @limit Internal */
 const LIST_PROCESSES_MS = 5_000

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
-import { type GroupOptions, type ProcessGroup, spawnGroup } from './process-group.ts'
+import { type GroupOptions, type ProcessGroup, spawnGroup } from '../../patterns/program/process-group.ts'
 
 /** Timeout for `mkfifo`. @limit Internal */
 const MAKE_PIPES_MS = 5_000

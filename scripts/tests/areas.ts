@@ -30,7 +30,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'package/troubleshooting',
     ],
     sources: ['deploy/', 'features/code/', 'cli/deploy/', 'cli/features/code/'],
-    words: /(?<!,)deploy|\bship|allowCode|allow-code|runProcess|deferReady/,
+    words: /(?<!,)deploy|\bship|allowCode|allow-code|deferReady/,
   },
   patterns: {
     tests: [
@@ -39,13 +39,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'topic',
       'patterns/operators',
       'patterns/model/',
+      'patterns/program/',
       'patterns/signals',
       'patterns/late-cancel',
       'package/patterns',
     ],
     sources: ['patterns/'],
     words:
-      /openPool|startPool|\bservice\b|\btopic|mapConcurrent|(?<!\.)\b(batch|merge|share)\(|('|greenroom )(publish|subscribe|nng)\b/,
+      /openPool|startPool|\bservice\b|\btopic|mapConcurrent|runProcess|(?<!\.)\b(batch|merge|share)\(|('|greenroom )(publish|subscribe|nng)\b/,
   },
   calls: { tests: ['test/rpc/', 'test/node/', 'package/mixed-'] },
   nursery: { tests: ['test/nursery/', 'test/startup/', 'hosts/placement'] },

@@ -60,7 +60,7 @@ export async function leaveMesh(mesh: string): Promise<boolean> {
 /** The entries of the resident root and of its descendants. An instance of a deployed folder may be a root itself. */
 async function rootsBelow(residentRoot: LockHolder | undefined, running: readonly Entry[]): Promise<Entry[]> {
   if (residentRoot === undefined) return []
-  const { hasProcFiles, readStat } = await import('../../deploy/process/proc-files.ts')
+  const { hasProcFiles, readStat } = await import('../../patterns/program/proc-files.ts')
   const isBelow = (pid: number): boolean =>
     pid === residentRoot.pid || (pid > 1 && hasProcFiles() && isBelow(readStat(pid)?.parent ?? 0))
   return running.filter(({ pid }) => isBelow(pid))

@@ -96,7 +96,7 @@ describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)',
   // Wine has no junctions, so a root cannot accept a real deployment there.
   test.each(['root', 'child'])("ends a process group's helper with a killed %s", async (victim) => {
     const source = `
-      import { spawnGroup } from './node_modules/greenroom/dist/deploy/process/process-group.js'
+      import { spawnGroup } from './node_modules/greenroom/dist/patterns/program/process-group.js'
       const busy = "child_process.spawn(process.execPath, ['-e', 'setTimeout(() => {}, 1e5)'], { stdio: 'ignore' }); console.log('spinning'); for (;;);"
       const { child, ended } = spawnGroup(process.execPath, ['-e', busy], { stdio: 'inherit' })
       console.log('root', process.pid, 'child', child.pid)

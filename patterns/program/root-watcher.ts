@@ -65,7 +65,7 @@ async function findProgram(): Promise<string> {
   const extension = extname(import.meta.url)
   // In the bundle this code may be in any chunk, but every module also has a file of its own.
   const boot = extension === '.mjs' ? await findBootFile() : undefined
-  const folder = boot === undefined ? import.meta.dirname : join(dirname(boot), 'deploy', 'process')
+  const folder = boot === undefined ? import.meta.dirname : join(dirname(boot), 'patterns', 'program')
   return join(folder, `end-orphans${extension}`)
 }
 
