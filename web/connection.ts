@@ -1,3 +1,5 @@
+import type { Stream } from '@libp2p/interface'
+import type { AbstractStream } from '@libp2p/utils'
 import { ActorDied, type ActorRef } from '../node/errors/errors.ts'
 import { silentLogger } from '../node/network/libp2p-logger.ts'
 import { CancelScope, untilCancelled } from '../node/scopes/cancel-scope.ts'
@@ -13,13 +15,15 @@ import { type PartWire, startCall } from '../rpc/streams/argument-pumps.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from '../rpc/wire/protocol.ts'
 import { TREE_KEY_BYTES, TreeAuth } from '../rpc/wire/tree-auth.ts'
 import { libp2pWire, type Wire, type WireOwner } from '../rpc/wire/wire.ts'
-import { batchWindowUpdates } from './batch-window-updates.ts'
 import { type Admitted, type Handshake, type Muxer, newStream, type PageWelcome } from './handshake.ts'
 import { Pulse } from './pulse.ts'
 import { Socket } from './socket.ts'
 import { Watches } from './watches.ts'
 
 let connections = 0
+
+/** A sixteenth of yamux's smallest window, so the sender never waits for the rest. */
+const WINDOW_UPDATE_BYTES = 16 * 1024
 
 /** A page's connection to its gateway, with the one lane that carries all calls. */
 export class Connection implements CallOpener {
@@ -179,4 +183,21 @@ export class Connection implements CallOpener {
       this.#lane.openings.release()
     }
   }
+}
+
+/**
+ * Yamux answers each frame with a window update, so a gateway would read one message from each page at each change.
+ * Unlike `pause`, `sendPause` withholds only those updates, and still delivers the data.
+ */
+function batchWindowUpdates(stream: Stream): void {
+  const updates = stream as AbstractStream
+  let received = 0
+  updates.sendPause()
+  stream.addEventListener('message', ({ data }) => {
+    received += data.byteLength
+    if (received < WINDOW_UPDATE_BYTES || stream.status !== 'open') return
+    received = 0
+    updates.sendResume()
+    updates.sendPause()
+  })
 }

@@ -3,7 +3,11 @@ import { checkActorName } from '../node/input/actor-name.ts'
 import * as option from '../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../node/input/read-options.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
+import { countOf } from '../patterns/topic/batch.ts'
+import { PUBLISH } from '../patterns/topic/builtins.ts'
+import { Outbox } from '../patterns/topic/outbox.ts'
 import { readTopicName } from '../patterns/topic/topic-name.ts'
+import { ask } from '../rpc/functions/define-builtin.ts'
 import { readGuestInvitation } from '../rpc/guest/guest-invitation.ts'
 import type { Subscription } from '../rpc/streams/fan-out.ts'
 import { OrderedCalls } from './call-order.ts'
@@ -14,18 +18,23 @@ import { PageEntity } from './entity.ts'
 import { asGuest, asUser } from './handshake.ts'
 import { OwnCommits } from './own-commits.ts'
 import { PagePortal } from './portal.ts'
-import { Publisher } from './publisher.ts'
 import type { Redial } from './reconnector.ts'
 import { PageRun } from './run.ts'
 import { PAGE_LOGIN_ATTEMPTS, PAGE_OFFLINE_WAIT_MS, Session } from './session.ts'
 import { subscribe } from './subscribe.ts'
-import type { WebJoinOptions, WebMesh, WebTopic, WebUrl } from './types.ts'
+import type { WebJoinOptions, WebMesh, WebPortal, WebTopic, WebUrl } from './types.ts'
 
 const OPTIONS: OptionTypes<WebJoinOptions> = {
   name: option.checkedBy<string>(checkActorName),
   url: (value, path) => (typeof value === 'function' ? (value as WebUrl) : urlType(value, path)),
   offlineWaitMs: option.milliseconds(0),
   signal: option.signal,
+}
+
+interface Queue {
+  readonly outbox: Outbox
+  /** One for each message in the outbox, in order. */
+  readonly receipts: PromiseWithResolvers<unknown>[]
 }
 
 /**
@@ -134,4 +143,36 @@ function readActor(actor: string | ActorRef): ActorRef | { readonly name: string
   if (typeof actor === 'object' && typeof actor?.id === 'string') return { name: actor.name, id: actor.id }
   checkActorName(actor as string)
   return { name: actor as string }
+}
+
+/** Sends a page's messages in batches. Each topic has its own queue, so a refused topic fails no other. */
+class Publisher {
+  readonly #gateway: WebPortal
+  readonly #queues = new Map<string, Queue>()
+
+  constructor(gateway: WebPortal) {
+    this.#gateway = gateway
+  }
+
+  /** Resolves when the gateway has the message. */
+  async publish(topic: string, message: unknown): Promise<void> {
+    const queue = this.#queues.get(topic) ?? this.#newQueue(topic)
+    void queue.outbox.add(topic, message)
+    this.#queues.set(topic, queue)
+    const receipt = Promise.withResolvers<unknown>()
+    queue.receipts.push(receipt)
+    await receipt.promise
+  }
+
+  #newQueue(topic: string): Queue {
+    const receipts: Queue['receipts'] = []
+    const outbox = new Outbox(async (publications) => {
+      const sent = ask(this.#gateway, PUBLISH, publications)
+      const count = publications.reduce((sum, [, batch]) => sum + countOf(batch), 0)
+      for (const receipt of receipts.splice(0, count)) receipt.resolve(sent)
+      await sent.catch(() => {})
+      if (receipts.length === 0) this.#queues.delete(topic)
+    })
+    return { outbox, receipts }
+  }
 }

@@ -1,4 +1,8 @@
+import { randomBytes } from 'node:crypto'
 import { resolve } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { restamp, type StampedVariables } from '../../deploy/policy/variable-stamps.ts'
+import { currentVariables } from '../../deploy/rollout/current-variables.ts'
 import { badOption, EXIT } from '../kit/command-error.ts'
 import type { MeshView } from '../kit/mesh/mesh-view.ts'
 import { openOutput, type Output } from '../kit/output/output.ts'
@@ -6,21 +10,21 @@ import { visible } from '../kit/output/text.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { printVersion } from '../features/code/print-version.ts'
 import { ownPlatform } from '../../features/code/format/platform.ts'
-import { hasSettings, type Settings } from '../../deploy/records/deployment.ts'
+import { hasSettings, type Settings, type Variables } from '../../deploy/records/deployment.ts'
 import { type Deployment, deploymentOf } from '../../deploy/status/merged-deployment.ts'
 import { findHost, selects } from '../../deploy/policy/placement.ts'
 import { assignmentsOf } from '../../deploy/policy/plan.ts'
-import { readDeploymentName } from '../../deploy/records/shapes.ts'
+import { readDeploymentName, whyNotVariables } from '../../deploy/records/shapes.ts'
 import { type ChosenRollout, chooseRollout } from '../../deploy/rollout/choose-rollout.ts'
 import { DeployedCode } from '../../deploy/rollout/deployed-code.ts'
 import { type Hosts, requireRecent, requireUpgraded } from '../../deploy/rollout/hosts.ts'
 import { releaseSender } from '../../deploy/rollout/send-release.ts'
 import { findSource, type Source } from '../../deploy/rollout/source.ts'
 import { chooseSettings } from './choose-settings.ts'
-import { chooseVariables, type GivenVariables, givenVariables } from './choose-variables.ts'
 import type { DeployOptions } from './declare.ts'
 import { readSelector } from './find-typed.ts'
 import { followRollout } from './follow-rollout.ts'
+import { readEnvFile, readEnvFlags } from './read-variables.ts'
 import { rollBack } from './roll-back.ts'
 import { RolloutPrinter } from './rollout-printer.ts'
 import { withHosts } from './with-hosts.ts'
@@ -38,6 +42,13 @@ interface Request {
   readonly variables: GivenVariables
   readonly output: Output
   readonly printer: RolloutPrinter
+}
+
+/** The variables on a command line. */
+interface GivenVariables {
+  readonly values: Variables
+  /** Whether the deployment's other variables go. */
+  readonly replacesAll: boolean
 }
 
 /** Deploys a file or folder, or rolls a deployment back. Returns the exit code. */
@@ -172,4 +183,40 @@ function requireSameSource({ name, source, options }: Request, { latest }: Deplo
   if (options.name !== undefined || recorded === source.label) return
   const cure = `give --name with another name, or --name ${name} to replace it`
   throw badOption(visible(`the deployment ${name} runs ${recorded}, and this is ${source.label}: ${cure}`))
+}
+
+function givenVariables(
+  { env = [], envFile = [] }: DeployOptions['deploy'],
+  warn: (message: string) => void,
+): GivenVariables {
+  const values = [...envFile.flatMap((file) => readEnvFile(file, warn)), ...readEnvFlags(env || [])]
+  return { values: merged(values), replacesAll: env === false || envFile.length > 0 }
+}
+
+/** The variables of the next release. Those that stay come from a host, so that a new host gets them too. */
+async function chooseVariables(
+  given: GivenVariables,
+  deployment: Deployment,
+  meshView: MeshView,
+  { warn, stamp }: { readonly warn: (message: string) => void; readonly stamp: number },
+): Promise<StampedVariables & { readonly listed: Settings['variables'] }> {
+  const listed = deployment.latest?.settings?.variables
+  const before = await currentVariables(deployment, meshView)
+  const values = given.replacesAll ? given.values : merged([...before.values, ...given.values])
+  const stamps = restamp(before.stamps, given.replacesAll ? 'all' : given.values.map(([name]) => name), stamp)
+  const names = values.map(([name]) => name)
+  const dropped = listed?.names.filter((name) => !names.includes(name)) ?? []
+  if (dropped.length > 0) warn(`${deployment.name} no longer gets ${dropped.join(', ')}`)
+  if (values.length === 0) return { values, stamps, listed: undefined }
+  if (before.areLatest && isDeepStrictEqual(values, before.values)) return { values, stamps, listed }
+  // A hash would let every reader of the list test guesses at a secret.
+  return { values, stamps, listed: { id: randomBytes(8).toString('hex'), names } }
+}
+
+/** The last value of each name, in the order of the names. */
+function merged(variables: Variables): Variables {
+  const values = [...new Map(variables)].toSorted(([a], [b]) => (a < b ? -1 : 1))
+  const fault = whyNotVariables(values)
+  if (fault !== undefined) throw badOption(fault)
+  return values
 }

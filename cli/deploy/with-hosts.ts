@@ -4,7 +4,10 @@ import { type MeshCommandOptions, withMesh } from '../kit/mesh/with-mesh.ts'
 import type { Output } from '../kit/output/output.ts'
 import { type Hosts, readHosts } from '../../deploy/rollout/hosts.ts'
 import { RolloutError } from '../../deploy/rollout/rollout-error.ts'
-import { withoutErrorDump } from './without-error-dump.ts'
+
+/** How Node prints such an error when it is uncaught: the class and message, the stack, and the code. */
+const TRIAL_REFUSAL =
+  /\n +GreenroomError(?: \[\w+\])?: ((?:(?!\n +GreenroomError).)+?)(?:\n {6}at [^\n]*)*\n +code: '(?:RUNS_DO_NOT_FIT|FIELDS_FAILED)'.*?\n {2}\}/s
 
 /** Like {@link withMesh}, but it first asks the hosts what they run. It gives a rollout's error its exit code. */
 export async function withHosts(
@@ -22,4 +25,15 @@ export async function withHosts(
       })
     }
   })
+}
+
+/**
+ * Leaves only the message if a deployed folder has refused the stored runs or states. It does so by an uncaught error, and its host
+ * knows only its last output, which is indented below the failure.
+ */
+function withoutErrorDump(failure: string): string {
+  const dump = TRIAL_REFUSAL.exec(failure)
+  if (dump === null) return failure
+  const [reason] = failure.split('\n  ', 1)
+  return `${reason}\n  ${dump[1]}${failure.slice(dump.index + dump[0].length)}`
 }

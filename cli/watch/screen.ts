@@ -1,20 +1,20 @@
+import type { LogLevel } from '../../index.ts'
+import { LEVELS } from '../kit/input/choices.ts'
+import type { ShownLine } from '../kit/model/log-follower.ts'
 import type { MeshModel } from '../kit/model/mesh-model.ts'
 import { showCount, showName, showRate, showRef, showTime, showUs, visible, wrap } from '../kit/output/text.ts'
-import { FEATURE_TABS } from '../feature-views/features.ts'
+import { FEATURE_TABS, FEATURE_VIEWS } from '../feature-views/features.ts'
 import { drawGrid, type GridColumn, type GridRow, rowsThatShow, type Size } from '../kit/views/grid.ts'
-import { cutLine, fillLine, type Line, rule, span, widthOfLine, withEnd } from '../kit/views/line.ts'
+import { cutLine, fillLine, type Line, rule, span, type Tone, widthOfLine, withEnd } from '../kit/views/line.ts'
 import { actorColumns } from './actor-columns.ts'
 import { flatRows, treeRows } from './actor-rows.ts'
 import { detailLines } from './detail.ts'
 import { actorOf, eventColumns, eventRows, eventText, goneColumns, goneRows, notableRows } from './event-list.ts'
-import { footer } from './footer.ts'
-import { helpLines } from './help.ts'
-import { logLines } from './log-lines.ts'
 import { PATTERN_COLUMNS, patternRows } from './pattern-list.ts'
 import { chosenRow, type Page, type Row } from './press.ts'
 import type { ScreenData } from './screen-data.ts'
 import { streamColumns, streamRows } from './stream-list.ts'
-import { type Tab, TABS, type ViewState } from './view-state.ts'
+import { type Confirmation, type Tab, TABS, type ViewState } from './view-state.ts'
 
 /** The minimum window size. */
 const MIN_COLUMNS = 20
@@ -29,6 +29,35 @@ const MAX_WHOLE_LINES = 5
 const MAX_NOTE_LINES = 4
 /** Header and footer lines. */
 const FRAME_ROWS = 3
+
+const QUIT_HINT = '  ? help  q quit'
+
+/** The tabs from the key 6 on. */
+const OPTIONAL_TABS = ['pools, services and topics', ...FEATURE_TABS.map(({ name }) => name)]
+const KEYS: readonly (readonly [string, string])[] = [
+  ['1 to 5, Tab', 'mesh, actors, streams, events, departed actors'],
+  [OPTIONAL_TABS.map((_, i) => 6 + i).join(', '), OPTIONAL_TABS.join('; ')],
+  ['up, down, j, k', 'selects a row, or scrolls; also PgUp, PgDn, Home, End'],
+  ['Enter', 'opens the actor details; Esc goes back'],
+  ['l', 'follows its log; v: next level; f: jump to the end'],
+  ['c', 'cancels it, after two confirmations'],
+  ['X', 'kills it, after two confirmations'],
+  ['left, right', 'collapses or expands its children'],
+  ['/', 'filters by name, id suffix, tag, group, module, machine'],
+  ['s, r', 'changes the sort column; reverses the order'],
+  ['space', 'pauses or resumes the screen'],
+  ['q, Ctrl-C', 'quits'],
+]
+const WORDS = [
+  '* marks the arbiter. HEALTH: up; late (event loop delay of 100 ms or more);',
+  ...FEATURE_VIEWS.flatMap(({ health }) => (health === undefined ? [] : `${health.label} (${health.meaning});`)),
+  'unsure (some of its probes fail); SUSPECT (other roots cannot reach it);',
+  'SILENT (no answer to this screen). P50, P99: latency of calls served since the',
+  'last poll. CREDIT: items that a stream may send before it must wait.',
+  'SIZE: workers, usable replicas or subscribers. FAILED of a topic: lost messages.',
+]
+
+const TONES: Readonly<Record<string, Tone>> = { error: 'bad', warn: 'warn', info: 'good' }
 
 /** A rendered frame, and the page that key presses apply to. */
 export interface Screen {
@@ -253,4 +282,66 @@ function belowOf(id: string, { model }: ScreenData): number {
 
 function fill(lines: readonly Line[], { columns, rows }: Size): Line[] {
   return Array.from({ length: rows }, (_, i) => cutLine(lines[i] ?? fillLine([], 1), columns))
+}
+
+/** The last line: a confirmation prompt, the filter input, a status message or key hints. */
+function footer(seen: ScreenData, view: ViewState, hasRow: boolean, columns: number): Line {
+  if (view.asking !== undefined) return question(view.asking, columns)
+  if (view.typing !== undefined)
+    return cutLine(
+      [span(`filter: ${visible(view.typing)}_`, 'strong'), span('  Enter keeps it, Esc shows all', 'dim')],
+      columns,
+    )
+  if (seen.note !== undefined) return cutLine([span(seen.note.text, seen.note.bad ? 'bad' : 'good')], columns)
+  if (view.helping) return cutLine([span('any key goes back, q quits', 'dim')], columns)
+  // Keep the quit hint visible in the narrowest window.
+  return [...cutLine([span(keysOf(view, hasRow), 'dim')], columns - QUIT_HINT.length), span(QUIT_HINT, 'dim')]
+}
+
+function question({ act, actor, below, asked }: Confirmation, columns: number): Line {
+  const who = showRef(actor)
+  const also = below === 0 ? '' : ` and the ${showCount(below, 'actor')} below it`
+  const [words, key] =
+    asked === 1
+      ? [`${act} ${who}${also}?`, 'y: yes, any other key: no']
+      : [`really ${act} ${who}${also}?`, 'capital Y: yes, any other key: no']
+  // Truncate a long name instead of the key hint.
+  const room = Math.max(8, columns - key.length - 1)
+  return cutLine([...cutLine([span(words, 'bad')], room), span(` ${key}`, 'strong')], columns)
+}
+
+function keysOf(view: ViewState, hasRow: boolean): string {
+  if (view.log !== undefined) return 'Esc back  up/down scroll  f follow  v level  c cancel'
+  if (view.detail !== undefined) return 'Esc back  l log  c cancel  X kill  up/down scroll'
+  const ofRow = hasRow && view.tab !== 'gone' ? 'Enter look  l log  c cancel  ' : ''
+  return `${ofRow}/ filter  s sort  space pause`
+}
+
+/** The help screen, truncated to fit. */
+function helpLines(columns: number, rows: number): Line[] {
+  const keys = KEYS.map(([key, does]): Line => cutLine([span(` ${key.padEnd(15)} `, 'accent'), span(does)], columns))
+  const words = WORDS.map((text): Line => cutLine([span(` ${text}`, 'dim')], columns))
+  return [...keys, [span('')], ...words].slice(0, rows)
+}
+
+/** Formats the log entries at or above a level. An entry may take several lines. */
+function logLines(
+  log: readonly ShownLine[],
+  level: LogLevel,
+  now: number,
+  columns: number,
+  writesFrom?: LogLevel,
+): Line[] {
+  const from = LEVELS.indexOf(level)
+  const lines = log.flatMap((line): Line[] => {
+    const time = span(`${showTime(line.at, now)} `, 'dim')
+    if ('missing' in line) return [[time, span(visible(line.missing), 'warn')]]
+    if (LEVELS.indexOf(line.level) < from) return []
+    const [first = '', ...rest] = line.text.split('\n').map(visible)
+    const word = span(`${line.level.toUpperCase().padEnd(5)} `, TONES[line.level] ?? 'dim')
+    return [[time, word, span(`${visible(line.area)}: ${first}`)], ...rest.map((text): Line => [span(`    ${text}`)])]
+  })
+  if (lines.length > 0) return lines.map((line) => cutLine(line, columns))
+  const hint = writesFrom === undefined ? '' : `; it writes from ${writesFrom} on: 'greenroom level' changes that`
+  return [cutLine([span(`  no line yet${hint}`, 'dim')], columns)]
 }

@@ -1,4 +1,6 @@
+import { statfs } from 'node:fs/promises'
 import { PLANS_GROUP } from '../../discovery/records/plans-group.ts'
+import { shortVersion } from '../../features/code/format/manifest.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 import { pollUntil } from '../../node/async/poll-until.ts'
@@ -19,7 +21,6 @@ import { leavingError } from '../records/leaving.ts'
 import { findHost } from '../policy/placement.ts'
 import { MAX_DEPLOYMENTS, MAX_PROXY_ADDRESSES } from '../records/shapes.ts'
 import { CATCH_UP_MS, scaled, waitScale } from '../waits.ts'
-import { hostStats } from './host-stats.ts'
 import { Orders } from './orders.ts'
 import { otherHosts, ownHost, PEER_ANSWER_MS } from './peers.ts'
 import { announcedBy, PlanGossip } from './plan-gossip.ts'
@@ -219,5 +220,37 @@ export class Keeper {
     } catch (error) {
       if (!this.deployer.isLeaving) areaLog('deploy').error(`${failure}: ${describeError(error)}`)
     }
+  }
+}
+
+/** What a host adds to its vitals. @param revertsOf counts those of one deployment */
+async function hostStats(deployer: Deployer, revertsOf: (name: string) => number): Promise<DeployStats> {
+  const disk = await readDisk(deployer.store.folder)
+  const deployments = deployer.records
+    .names()
+    .map((name) => ({ name, ...runningStats(deployer, name), reverts: revertsOf(name) }))
+    .filter(({ release, reverts }) => release !== undefined || reverts > 0)
+  return { disk, isPackageReplaced: ownPackage.isReplaced(), deployments }
+}
+
+function runningStats(
+  deployer: Deployer,
+  name: string,
+): Pick<DeployStats['deployments'][number], 'release' | 'instances'> {
+  const { current, health } = deployer.status(name)
+  if (current === undefined) return { instances: [] }
+  const release = { number: current.rollout?.serial ?? current.serial, version: shortVersion(current.version) }
+  const unstarted = Array.from({ length: current.settings?.instances ?? 1 }, () => 'starting' as const)
+  return { release, instances: health?.map(({ state }) => state) ?? unstarted }
+}
+
+async function readDisk(folder: string): Promise<DeployStats['disk']> {
+  try {
+    const { bavail, blocks, bsize } = await statfs(folder)
+    // Some network file systems report no size at all.
+    return blocks === 0 ? undefined : { freeBytes: bavail * bsize, totalBytes: blocks * bsize }
+  } catch {
+    // The other vitals are still of use.
+    return undefined
   }
 }

@@ -4,7 +4,6 @@ import type { ServerHttp2Session } from 'node:http2'
 import type { Server, Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Http2Sessions } from './http2-sessions.ts'
-import { makeLast } from './last-response.ts'
 import type { CutRequests } from './messages.ts'
 
 const CHECK_MS = 25
@@ -105,4 +104,28 @@ function isEventStream(response: ServerResponse): boolean {
 /** The response that has not been written in full yet. Counting responses instead would slow every request. */
 function responseOf(socket: Socket): ServerResponse | undefined {
   return (Reflect.get(socket, '_httpMessage') as ServerResponse | null) ?? undefined
+}
+
+/** Makes a response the last one on its connection, unless its headers are sent. */
+function makeLast(response: ServerResponse): void {
+  if (response.headersSent || !response.shouldKeepAlive) return
+  response.shouldKeepAlive = false
+  // The program's own `Connection` header would overrule that. Proxies copy it from their upstream.
+  const writeHead = response.writeHead.bind(response) as (...args: unknown[]) => ServerResponse
+  response.writeHead = (...args: unknown[]) => {
+    if (response.hasHeader('connection')) response.setHeader('Connection', 'close')
+    return writeHead(...args.map(withClose))
+  }
+}
+
+/** @param argument of `writeHead`, whose headers are an object, or a list in which each value follows its name */
+function withClose(argument: unknown): unknown {
+  if (typeof argument !== 'object' || argument === null) return argument
+  if (Array.isArray(argument))
+    return argument.map((item, at) => (at % 2 === 1 ? closing(argument[at - 1], item) : item))
+  return Object.fromEntries(Object.entries(argument).map(([name, value]) => [name, closing(name, value)]))
+}
+
+function closing(name: unknown, value: unknown): unknown {
+  return String(name).toLowerCase() === 'connection' ? 'close' : value
 }

@@ -1,23 +1,32 @@
 import type { ChildProcess, SpawnOptions } from 'node:child_process'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { shortVersion } from '../../features/code/format/manifest.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { isHeld } from '../../node/scopes/holds.ts'
+import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { hasSignals } from '../../node/system/platform.ts'
+import { actorSpec, nurserySettings } from '../../nursery/nursery-options.ts'
 import type { ActorSpec } from '../../nursery/process/actor-spec.ts'
+import type { BootModule } from '../../nursery/process/boot-message.ts'
 import { registerCaller } from '../../nursery/runtime/drain.ts'
 import type { DrainParticipant } from '../../nursery/runtime/drain-participant.ts'
 import { childSettings } from '../../nursery/runtime/feature.ts'
 import { SupervisedActor } from '../../nursery/supervision/supervised-actor.ts'
 import type { ChildExit } from '../../nursery/supervision/supervisor.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { COLLECT_GARBAGE } from '../builtins.ts'
-import { specOf } from './deployed-spec.ts'
+import type { ExposedModule } from '../../rpc/functions/exposed.ts'
+import { COLLECT_GARBAGE, type DeployedStart, SET_UP_DEPLOYED } from '../builtins.ts'
+import type { Release } from '../records/deployment.ts'
 import { instanceVariables } from './instance-environment.ts'
 import { limitMemory, MEMORY_KILL_FACTOR } from './memory-limit.ts'
 import { spawnWithPipes } from './output-pipes.ts'
 import type { PreloadLink } from './preload-link.ts'
 import type { ReleaseContext } from './release-context.ts'
 import type { RunInstance, Runner } from './runner.ts'
+
+/** The actor times its own set-up. Its root waits this much longer, in case it is blocked. @limit Internal */
+const BLOCKED_START_MS = 2_000
 
 /** Runs a deployed file as a child actor of the root. */
 export class FileRunner implements Runner {
@@ -141,5 +150,29 @@ export class FileRunner implements Runner {
       kill: (why: string) => this.kill(why),
     } as const
     child.once('exit', limitMemory(limited, memoryMb))
+  }
+}
+
+/**
+ * The actor of a deployed file.
+ *
+ * @param file the module's path on this host
+ * @param startMs how long its import may take, and then its set-up
+ */
+export function specOf(name: string, release: Release, file: string, startMs: number): ActorSpec {
+  const { version, entry, groups, main, drainMs } = release
+  const settings = nurserySettings({ bootTimeoutMs: startMs }, 0, undefined)
+  const url = pathToFileURL(file).href
+  const module: BootModule = { url, namespace: undefined, servesExports: true }
+  return {
+    ...actorSpec(name, { version: shortVersion(version), drainMs, stdio: 'prefix' }, settings, 'process'),
+    modules: [module as ExposedModule],
+    setup: {
+      builtin: SET_UP_DEPLOYED.id,
+      functionId: main ?? entry,
+      groups,
+      args: [{ url, main, startMs } satisfies DeployedStart],
+      timeoutMs: Math.min(MAX_TIMEOUT_MS, startMs + BLOCKED_START_MS),
+    },
   }
 }

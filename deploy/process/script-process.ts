@@ -1,6 +1,9 @@
 import type { ChildProcess, StdioOptions } from 'node:child_process'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
+import { stripVTControlCharacters } from 'node:util'
+import { truncate } from '../../node/actor/safe-text.ts'
+import { Ring } from '../../node/async/ring.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { hasSignals } from '../../node/system/platform.ts'
 import { passOutput } from '../../nursery/process/actor-output.ts'
@@ -9,7 +12,6 @@ import { closeWhenIdle } from '../../nursery/process/process-carrier.ts'
 import { scaled, SCRIPT_GRACE_MS } from '../waits.ts'
 import type { HelperPolicy } from '../../patterns/program/held-output.ts'
 import { projectFolder } from './instance-environment.ts'
-import { LastOutput } from './last-output.ts'
 import { spawnWithPipes } from './output-pipes.ts'
 import type { ProcessGroup } from '../../patterns/program/process-group.ts'
 import type { ReleaseContext } from './release-context.ts'
@@ -17,6 +19,14 @@ import { shellFor } from './script-shell.ts'
 
 /** Scripts use the descriptors up to 9 as they like. Text on the channel would be an uncaught error in the root. */
 const CHANNEL_FD = 23
+
+/** The last lines of stderr, and of stdout, that explain a folder's failure. */
+const LAST_LINES = { 1: 5, 2: 25 } as const
+/** Characters of one such line, and of all. The oldest are left out. */
+const MAX_LAST_LINE = 600
+const MAX_LAST_OUTPUT = 3_400
+const FOREIGN_FRAME = /^\s+at (?:.*node_modules[\\/]|(?:.*[( ])?node:)/
+const NOISE = /^\s*$|^Node\.js v\d/
 
 interface ScriptOptions {
   /** Whether it gets an IPC channel, for the preload. */
@@ -115,4 +125,32 @@ function stdioOf(hasChannel: boolean): StdioOptions {
   if (!hasChannel) return standard
   const unused = Array.from({ length: CHANNEL_FD - standard.length }, () => 'ignore' as const)
   return [...standard, ...unused, 'ipc']
+}
+
+/** The end of a process's output. Node prints an uncaught error to stderr, and many loggers print theirs to stdout. */
+class LastOutput {
+  readonly #lines = {
+    1: new Ring<string>({ maxItems: LAST_LINES[1] }),
+    2: new Ring<string>({ maxItems: LAST_LINES[2] }),
+  }
+
+  write(fd: 1 | 2, lines: readonly string[]): void {
+    const last: string[] = []
+    for (let at = lines.length - 1; at >= 0 && last.length < LAST_LINES[fd]; at--) {
+      const text = truncate(lines[at]!, MAX_LAST_LINE)
+      if (!FOREIGN_FRAME.test(text) && !NOISE.test(text)) last.unshift(text)
+    }
+    for (const text of last) this.#lines[fd].push(text)
+  }
+
+  /** Each line indented, and after a line break. */
+  show(): string {
+    let shown = ''
+    for (const line of [...this.#lines[1].toArray(), ...this.#lines[2].toArray()].toReversed()) {
+      const longer = `\n  ${stripVTControlCharacters(line).trimEnd()}${shown}`
+      if (longer.length > MAX_LAST_OUTPUT) break
+      shown = longer
+    }
+    return shown
+  }
 }

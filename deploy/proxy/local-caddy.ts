@@ -6,15 +6,13 @@ import * as shape from '../../node/input/shapes.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { PROXY_RETRY_MS, scaled } from '../waits.ts'
 import { explainAbsence, parseOffline } from './absent-caddy.ts'
-import { type CaddyAdmin, takenPort } from './caddy-admin.ts'
+import { type CaddyAdmin, takenPort, whyNoConnection } from './caddy-admin.ts'
 import { block, caddyfileOf } from './caddyfile.ts'
 import { type CaddySite, type SitesAndFaults, withDirectives } from './directives.ts'
 import { addEach, type Attempt, loadSites } from './load-sites.ts'
 import type { Fault } from './proxy-report.ts'
-import { repeatedNames } from './repeated-names.ts'
 import { SitesFile } from './sites-file.ts'
 import type { Site } from './sites.ts'
-import { TakenPorts } from './taken-ports.ts'
 import { findImport, importLine, withStandIn } from './users-caddyfile.ts'
 
 /** The parts of a configuration that show whose it is. */
@@ -24,6 +22,20 @@ const CONFIG = shape.nullable(
     logging: shape.optional(shape.object({ logs: shape.optional(shape.entries(shape.unchecked())) })),
   }),
 )
+
+const MATCHER = shape.object({
+  host: shape.optional(shape.list(shape.string)),
+  path: shape.optional(shape.unchecked()),
+})
+const ROUTE = shape.object({
+  match: shape.optional(shape.list(MATCHER)),
+  handle: shape.optional(shape.list(shape.unchecked())),
+})
+const SERVERS = shape.entries(shape.object({ routes: shape.optional(shape.list(ROUTE)) }))
+const HTTP_CONFIG = shape.object({ apps: shape.object({ http: shape.object({ servers: SERVERS }) }) })
+
+/** A configuration whose port is still in use is offered again after this time, as Caddy may now be its user. @limit Internal */
+const TAKEN_PORT_MS = 600_000
 
 interface Places {
   readonly admin: CaddyAdmin
@@ -266,4 +278,51 @@ function withOwnLines(refusal: string, config: string, sites: readonly CaddySite
     const line = Math.min(Number(number) - headOf(site), site.directives.split('\n').length)
     return `${site.file ?? `the earlier directives of ${site.domain}`}:${line}`
   })
+}
+
+/**
+ * The names that have two sites on one port. Caddy refuses that only if both are spelled alike. With `a.com` and
+ * `https://a.com`, the first hides the second.
+ *
+ * @param config in Caddy's JSON form
+ */
+function repeatedNames(config: unknown): string[] {
+  const servers = shape.tryRead(HTTP_CONFIG, config)?.apps.http.servers ?? []
+  return servers.flatMap(([, { routes = [] }]) => {
+    // Neighbouring sites of one name share a route, in which each has one handler.
+    const sites = routes.flatMap(({ match = [], handle = [] }) => handle.flatMap(() => match))
+    const wholeSites = sites.filter(({ path }) => path === undefined)
+    const names = wholeSites.flatMap(({ host = [] }) => host).map((name) => name.toLowerCase())
+    return names.filter((name, index) => names.indexOf(name) < index)
+  })
+}
+
+/**
+ * The configurations that Caddy has refused because a port is taken. Each such load can leave Caddy with a stale
+ * listener on another port, so they are not offered again while the port is in use.
+ */
+class TakenPorts {
+  /** By the configuration. */
+  readonly #refusals = new Map<string, string>()
+  #expiresAt = 0
+
+  add(config: string, refusal: string): void {
+    if (takenPort(refusal) === undefined) return
+    if (this.#refusals.size === 0) this.#expiresAt = performance.now() + TAKEN_PORT_MS
+    this.#refusals.set(config, refusal)
+  }
+
+  /** The earlier refusal, if its cause lasts. */
+  async refusalOf(config: string): Promise<string | undefined> {
+    if (performance.now() > this.#expiresAt) this.clear()
+    const refusal = this.#refusals.get(config)
+    if (refusal === undefined) return undefined
+    if ((await whyNoConnection({ host: '127.0.0.1', port: takenPort(refusal)! })) === undefined) return refusal
+    this.clear()
+    return undefined
+  }
+
+  clear(): void {
+    this.#refusals.clear()
+  }
 }

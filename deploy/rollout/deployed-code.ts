@@ -1,14 +1,15 @@
-import { join, relative, resolve, sep } from 'node:path'
+import { join, posix, relative, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { isWithin } from '../../features/code/copies/copy-spec.ts'
 import type { Platform } from '../../features/code/format/manifest.ts'
 import { Project, type ProjectVersion } from '../../features/code/scan/project.ts'
 import { ownVersions } from '../../features/code/user-paths.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { Release, Settings, Start } from '../records/deployment.ts'
 import { isInnerPath, MAX_LEFT_OUT } from '../records/shapes.ts'
 import type { Source } from './source.ts'
 import { scriptOf } from '../start/project-files.ts'
-import { planCommand, planStart } from '../start/start-script.ts'
-import { checkAssets } from './check-assets.ts'
+import { planCommand, planStart, type StartPlan } from '../start/start-script.ts'
 
 type CodeFields = Pick<Release, 'version' | 'entry' | 'source' | 'project' | 'sentWith' | 'root' | 'start' | 'leftOut'>
 
@@ -85,4 +86,31 @@ export class DeployedCode {
   async close(): Promise<void> {
     await this.#project.close()
   }
+}
+
+/**
+ * Checks the folders of `--assets` against what is sent. Returns notes for the user.
+ *
+ * @throws InvalidArgument for a folder that holds server code, whose old files would become public, or that holds nothing
+ */
+function checkAssets(
+  folders: readonly string[],
+  root: string,
+  plan: StartPlan,
+  version: ProjectVersion,
+): string[] {
+  const inVersion = (path: string): string => relative(version.folder, path).replaceAll(sep, '/')
+  const sent = version.manifests.at(-1)!.manifest.files.map(({ path }) => path)
+  return folders.flatMap((folder) => {
+    const place = [posix.join(inVersion(root), folder)]
+    const files = sent.filter((path) => isWithin(path, place))
+    const holdsEntry = plan.entry !== undefined && isWithin(inVersion(plan.entry), place)
+    if (holdsEntry || files.some((path) => posix.basename(path) === 'package.json'))
+      throw new InvalidArgument(`--assets ${folder} holds the server too: give the folder of the pages' hashed files`)
+    if (files.length > 0) return []
+    const lack = `--assets ${folder} has no file that is sent`
+    if (plan.before === undefined)
+      throw new InvalidArgument(`${lack}: build first, correct the path, or give --no-assets`)
+    return [`${lack}, and hosts do not keep files that the start script builds: build before you deploy`]
+  })
 }

@@ -1,16 +1,23 @@
+import { hostIdIn } from '../../discovery/records/instance-group.ts'
+import { groupOfKind } from '../../discovery/records/overflow.ts'
+import { operatorName } from '../../node/actor/operator-name.ts'
 import { truncate } from '../../node/actor/safe-text.ts'
 import { showName } from '../../node/actor/show-name.ts'
-import { RemoteActorError } from '../../node/errors/errors.ts'
+import { ProtocolError, RemoteActorError } from '../../node/errors/errors.ts'
 import { isDiskFull } from '../../node/files/private-files.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { reasonOf } from '../../nursery/inspect/ask-all.ts'
-import { DEPLOYED_START_MS, type DeployOrder, RELEASE_COMMAND_MS, type Variables } from '../records/deployment.ts'
+import { askAll, reasonOf, unanswered } from '../../nursery/inspect/ask-all.ts'
+import { ask, askStream } from '../../rpc/functions/define-builtin.ts'
+import { DEPLOY, DEPLOY_RELEASE, DEPLOY_WITH_COMMAND, DEPLOYMENT_NAME } from '../builtins.ts'
+import { DEPLOYED_START_MS, type DeployOrder, type DeployOutcome, type DeployProgress, isPlain, RELEASE_COMMAND_MS, type Variables } from '../records/deployment.ts'
+import { lacksBuiltin } from '../records/lacks-builtin.ts'
+import { readOutcome, readProgress } from '../records/shapes.ts'
 import { type Deployment, statusOn } from '../status/merged-deployment.ts'
 import { describeVerdict } from '../policy/describe-verdict.ts'
 import { earlyChange } from '../policy/place-rollout.ts'
-import { distinctHosts } from '../policy/placement.ts'
+import { distinctHosts, includesHost } from '../policy/placement.ts'
 import { type HostRef, isGood, MAX_FAULT_TEXT, type Rollout, type Verdict } from '../policy/plan.ts'
 import { isFailedStart } from '../records/leaving.ts'
 import type { ChosenRollout } from './choose-rollout.ts'
@@ -19,9 +26,6 @@ import type { OnEvent, Ordered } from './events.ts'
 import { changeTimeout, type Hosts, type MeshAccess, portalTo, reportsFullDisk, whyAbsent } from './hosts.ts'
 import { needsCommand, skippedCommandEvent } from './needs-command.ts'
 import { failureOn, RolloutError } from './rollout-error.ts'
-import { runCheckWarning } from './run-check-warning.ts'
-import { type Outcome, sendOrder, sendOrderWithCommand } from './send-order.ts'
-import { type SentOrder, SentOrders } from './sent-orders.ts'
 import { readStateVersions } from './state-versions.ts'
 import { TrialWatch } from './trial-watch.ts'
 
@@ -39,6 +43,19 @@ export interface RolloutRequest extends ChosenRollout {
   readonly target?: Ordered
   /** Makes sure that a host has the code. Returns undefined if it cannot get it. */
   releaseFor(host: HostRef, portal: Portal): Promise<Ordered | undefined> | Ordered | undefined
+}
+
+/** `isOlder`: the host is of 0.3.0. */
+type Outcome = DeployOutcome & { readonly isOlder: boolean }
+
+/** The order that one host was sent. */
+interface SentOrder {
+  readonly host: HostRef
+  readonly release: Ordered
+  /** Set if this host runs the release command. It stays `running` if that fails. */
+  command?: 'running' | 'done'
+  /** Set if the host had no room for the release. */
+  isVoid?: true
 }
 
 /**
@@ -253,5 +270,74 @@ class RunningRollout {
       warn: (text) => this.#onEvent({ type: 'warning', text }),
       skip: (host, why) => this.#skip(host, why),
     })
+  }
+}
+
+/** Names the hosts of a rollout that have replicas, but are too old for the whole check of open runs. */
+async function runCheckWarning(mesh: MeshAccess, targets: readonly HostRef[]): Promise<string | undefined> {
+  const members = mesh.members()
+  const replicas = members.filter(({ modules, groups }) => modules.some((kind) => groups.includes(groupOfKind(kind))))
+  const roots = new Set(replicas.map(({ root }) => root))
+  const hosts = new Set(members.filter(({ id }) => roots.has(id)).map(({ id, groups }) => hostIdIn(groups) ?? id))
+  const asked = members.filter((member) => hosts.has(member.id) && includesHost(targets, member))
+  const answers = await askAll(asked, async (host) => await ask(mesh.portal(host), DEPLOYMENT_NAME))
+  // The rollout reports every other failure.
+  const old = unanswered(answers).filter(({ error }) => lacksBuiltin(error))
+  if (old.length === 0) return undefined
+  const names = old.map(({ actor }) => showName(actor)).join(', ')
+  return `warning: ${names} cannot check open runs in a rollback, notice a lost workflow, or follow --ignore-runs: upgrade greenroom there`
+}
+
+async function sendOrder(portal: Portal, order: DeployOrder): Promise<Outcome> {
+  try {
+    return { ...readOutcome(await ask(portal, DEPLOY_RELEASE, order, operatorName())), isOlder: false }
+  } catch (error) {
+    if (!lacksBuiltin(error) || !isPlain(order.release)) throw error
+    return { hasStarted: await ask(portal, DEPLOY, order, operatorName()), notes: [], isOlder: true }
+  }
+}
+
+/** Like {@link sendOrder}, but the host first runs the release's command. */
+async function sendOrderWithCommand(
+  portal: Portal,
+  order: DeployOrder,
+  onProgress: (progress: Exclude<DeployProgress, { type: 'done' }>) => void,
+): Promise<Outcome> {
+  for await (const item of askStream(portal, DEPLOY_WITH_COMMAND, order, operatorName())) {
+    const progress = readProgress(item)
+    if (progress.type === 'done') return { hasStarted: progress.hasStarted, notes: progress.notes, isOlder: false }
+    onProgress(progress)
+  }
+  throw new ProtocolError('it has not said how the deploy has ended')
+}
+
+/** The orders of one rollout. Its progress is derived from them, so an order that becomes void leaves nothing to undo. */
+class SentOrders {
+  readonly #orders = new Map<HostRef, SentOrder>()
+
+  /** The orders that are not void, the earliest first. */
+  get valid(): SentOrder[] {
+    return [...this.#orders.values()].filter(({ isVoid }) => isVoid !== true)
+  }
+
+  /** Whether the release command has succeeded. Its effects stay, even if its order has become void. */
+  get hasRunCommand(): boolean {
+    return this.#orders.values().some(({ command }) => command === 'done')
+  }
+
+  add(host: HostRef, release: Ordered): SentOrder {
+    const order = { host, release }
+    this.#orders.set(host, order)
+    return order
+  }
+
+  isInCommand(host: HostRef): boolean {
+    return this.#orders.get(host)?.command === 'running'
+  }
+
+  /** Makes a host's order void, if it was sent one. */
+  markVoid(host: HostRef): void {
+    const order = this.#orders.get(host)
+    if (order !== undefined) order.isVoid = true
   }
 }

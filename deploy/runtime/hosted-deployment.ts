@@ -1,3 +1,5 @@
+import { join } from 'node:path'
+import { fieldOf, parseObject } from '../../features/code/scan/resolver.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
@@ -6,15 +8,18 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { KeptOutput } from '../../nursery/runtime/kept-output.ts'
 import { hasHiddenFolder } from '../../features/code/copies/copies-folder.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
+import { projectFolder } from '../process/instance-environment.ts'
+import { noteDroppedVariables } from '../process/script-shell.ts'
 import { DEPLOYED_START_MS, type Release, type Variables } from '../records/deployment.ts'
 import { isFailedStart } from '../records/leaving.ts'
 import { outputFilter } from '../process/output-filter.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
 import { SharedSockets } from '../process/shared-sockets.ts'
-import { checkHost } from './check-host.ts'
+import { readText, setting } from '../start/project-files.ts'
 import type { ReleaseFiles } from './release-files.ts'
 import { RunCheck } from './run-check.ts'
 import { RunningRelease, whyNotShared } from './running-release.ts'
+import { isInRange } from './version-range.ts'
 
 /** A release that is to take over. */
 interface Replacement {
@@ -246,4 +251,18 @@ function adviseStopFirst(error: unknown, { start, settings }: Release): unknown 
   const share = start === undefined && settings?.port === undefined ? '. With --port, later versions can share it' : ''
   const advice = `the old version still runs: if it holds that address, add --stop-first${share}`
   return new GreenroomError('DEPLOY_FAILED', `${error.message}\n${advice}`)
+}
+
+/** Notes on what this host lacks for a release. As under `npm start`, the release runs anyway. */
+function checkHost(context: ReleaseContext): string[] {
+  const dropped = context.release.start && noteDroppedVariables(context.variables)
+  return [noteWrongNode(context), dropped].filter((note) => note !== undefined)
+}
+
+function noteWrongNode(context: ReleaseContext): string | undefined {
+  const json = parseObject(readText(join(projectFolder(context), 'package.json'))) ?? {}
+  const range = setting(fieldOf(json, 'engines'), 'node')
+  if (range === undefined || isInRange(process.versions.node, range)) return undefined
+  const cure = 'run greenroom with such a Node there, or change "engines" in package.json'
+  return `${context.name} asks for Node ${range}, and this host runs it with ${process.versions.node}: ${cure}`
 }

@@ -1,5 +1,6 @@
 // A release replays the open runs of its own workflows. Only its host can see that it lacks a workflow, or is too old for one.
 import { targetOf } from '../../discovery/records/actor-info.ts'
+import { hostIdIn } from '../../discovery/records/instance-group.ts'
 import { groupOfKind } from '../../discovery/records/overflow.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import { LIST } from '../../durable/kind/protocol.ts'
@@ -9,16 +10,16 @@ import { pollUntil } from '../../node/async/poll-until.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { readVitals } from '../../nursery/inspect/read-vitals.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { readEntities } from '../../telemetry/read-entities.ts'
-import { OPEN_RUNS, type OpenRuns, TRIAL_WARNING } from '../builtins.ts'
+import { DEPLOYMENT_NAME, OPEN_RUNS, type OpenRuns, TRIAL_WARNING } from '../builtins.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
 import type { Release } from '../records/deployment.ts'
 import { lacksBuiltin } from '../records/lacks-builtin.ts'
 import { isFailedStart } from '../records/leaving.ts'
 import { LATE_WORKFLOW_MS, scaled } from '../waits.ts'
-import { type DeployedReplica, findDeployedReplicas } from './deployed-replicas.ts'
 import type { RunningRelease } from './running-release.ts'
 
 /** How long a host waits for a replica's answer about its runs. It then warns, and goes on. @limit Internal */
@@ -26,6 +27,23 @@ const RUN_ANSWER_MS = 5_000
 const SERVED_POLL_MS = 50
 
 const NO_RUNS: OpenRuns = { count: 0, version: 0 }
+
+/** How long a host waits for an instance to name its deployment. It then goes by the instance's own name. @limit Internal */
+const DEPLOYMENT_NAME_MS = 2_000
+
+interface DeployedReplica {
+  readonly record: ActorRecord
+  readonly kinds: readonly string[]
+  /** The replica itself, or its ancestor that the host has started. */
+  readonly instance: ActorRecord
+  readonly host: string
+}
+
+interface Found {
+  readonly replicas: DeployedReplica[]
+  /** Instances with another name, which have not said whose they are. */
+  readonly unknown: ActorRecord[]
+}
 
 /** Keeps one change from abandoning open runs. What it cannot find out becomes a note, and blocks nothing. */
 export class RunCheck {
@@ -185,4 +203,37 @@ async function askOlderReplica(replica: Portal, kind: string): Promise<OpenRuns>
 function refusal(cause: string, cure: string): GreenroomError {
   const override = 'With --ignore-runs, the release starts anyway, and the runs wait in the store'
   return new GreenroomError('DEPLOY_FAILED', `${cause}. ${cure}. ${override}`)
+}
+
+/** @param hosts the peer ids of those to look at */
+async function findDeployedReplicas(
+  runtime: ActorRuntime,
+  name: string,
+  hosts: readonly string[],
+): Promise<Found> {
+  const candidates = [...runtime.discovery.state.registry.actors()]
+    .flatMap((record) => asDeployedReplica(runtime, record) ?? [])
+    .filter(({ host }) => hosts.includes(host))
+  // A folder can choose the name of its root, and a file cannot.
+  const askName = async (instance: ActorRecord): Promise<string | null> =>
+    instance.parent === undefined ? await ask(runtime.rpc.portal(targetOf(instance)), DEPLOYMENT_NAME) : instance.name
+  const answers = await askAll([...new Set(candidates.map(({ instance }) => instance))], askName, DEPLOYMENT_NAME_MS)
+  const own = new Set(answers.filter(({ actor, value }) => (value ?? actor.name) === name).map(({ actor }) => actor))
+  return {
+    replicas: candidates.filter(({ instance }) => own.has(instance)),
+    unknown: answers.filter(({ actor, silent }) => silent !== undefined && !own.has(actor)).map(({ actor }) => actor),
+  }
+}
+
+/** Returns undefined for an actor that serves no kind, or that no host can have started. */
+function asDeployedReplica({ discovery }: ActorRuntime, record: ActorRecord): DeployedReplica | undefined {
+  const { registry } = discovery.state
+  const kinds = record.modules.filter((module) => record.meta.groups?.includes(groupOfKind(module)))
+  const root = registry.get(record.root)
+  if (kinds.length === 0 || root === undefined) return undefined
+  const host = hostIdIn(root.meta.groups ?? [])
+  if (host !== undefined) return { record, kinds, instance: root, host }
+  for (let actor: ActorRecord | undefined = record; actor?.parent !== undefined; actor = registry.get(actor.parent))
+    if (actor.parent === root.peerId) return { record, kinds, instance: actor, host: root.peerId }
+  return undefined
 }

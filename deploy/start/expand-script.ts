@@ -1,13 +1,14 @@
 // Turns a script into a flat list of steps, which need no package manager and no launcher.
+import { globSync } from 'node:fs'
 import { basename, join, relative, resolve, sep } from 'node:path'
+import { workspacesOf } from '../../features/code/scan/folder/workspaces.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { ancestorsOf, isFile } from '../../features/code/scan/resolver.ts'
+import { ancestorsOf, isFile, parseObject } from '../../features/code/scan/resolver.ts'
 import { isLauncher, withOptionalEnvFiles, withoutNest, withoutTsx } from './launchers.ts'
 import { packageVariables } from './npm-variables.ts'
 import { PACKAGE_MANAGERS, readRunRequest, type RunRequest } from './package-managers.ts'
 import { hasCommand, readPackage, readText, scriptOf, setting } from './project-files.ts'
 import { type Command, isLiteral, quote, splitScript, type Word, wordOf } from './split-script.ts'
-import { findWorkspace } from './workspaces.ts'
 
 /** One of the commands that `&&` joins. */
 export interface Step {
@@ -260,4 +261,30 @@ function stepOf(kind: Step['kind'], words: readonly Word[]): Step {
 
 function sourceOf(words: readonly Word[]): string {
   return words.map(({ source }) => source).join(' ')
+}
+
+/**
+ * The folder of a workspace's member, as `npm --workspace`, `pnpm --filter` or `yarn workspace` names it.
+ * Undefined unless exactly one member is meant.
+ */
+function findWorkspace(root: string, wanted: string): string | undefined {
+  const files = globSync('**/package.json', { cwd: root, exclude: (path) => basename(path) === 'node_modules' })
+  const members = workspacesOf(
+    root,
+    jsonIn(root),
+    files.map((file) => join(root, file)),
+  )
+  const nameOf = (folder: string): string => setting(jsonIn(folder), 'name') ?? ''
+  const ways = [
+    (folder: string) => nameOf(folder) === wanted,
+    (folder: string) => folder === resolve(root, wanted),
+    // pnpm lets a name go without its scope.
+    (folder: string) => nameOf(folder).replace(/^@.*\//, '') === wanted,
+  ]
+  const found = ways.map((isMeant) => members.filter(isMeant)).find((all) => all.length > 0)
+  return found?.length === 1 ? found[0] : undefined
+}
+
+function jsonIn(folder: string): Readonly<Record<string, unknown>> {
+  return parseObject(readText(join(folder, 'package.json'))) ?? {}
 }

@@ -1,29 +1,24 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import {
-  FencedOut,
-  GreenroomError,
-  InvalidArgument,
-  LimitExceeded,
-  NameTaken,
-  showActor,
-  type ActorRef,
-} from '../../node/errors/errors.ts'
+import { type ActorRef, FencedOut, GreenroomError, InvalidArgument, LimitExceeded, NameTaken, showActor } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { stopTimer } from '../../node/scopes/clock.ts'
+import { startMeshInterval } from '../../node/scopes/mesh-clock.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
 import { cancelScope } from '../../node/scopes/timeouts.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { holds } from '../core/leases/claims.ts'
 import type { ClaimLoss } from '../core/state/effect.ts'
+import { committeeOf, holderOf } from '../core/state/electorate.ts'
 import type { Fence } from '../core/state/token.ts'
 import { coreLimits } from '../core/registry/limits.ts'
 import type { ClaimLimit } from '../core/state/claim-messages.ts'
-import { memberDiscovery, type Discovery, type Observation } from '../shell/discovery.ts'
+import { explainNoRoute } from '../lookup/warn-unreachable.ts'
+import { type Discovery, memberDiscovery, type Observation } from '../shell/discovery.ts'
 import { fencingToken, type FencingToken } from './fencing-token.ts'
-import { type Silence, watchSilence } from './watch-silence.ts'
 
 /** Claims that one actor holds or waits for. @limit Discovery */
 export const MAX_CLAIMS_PER_ACTOR = coreLimits.claimsPerActor
@@ -33,6 +28,11 @@ export const MAX_CLAIMS = coreLimits.claims
 export const MAX_CLAIMS_WAITING = coreLimits.claimLine
 /** A claimed name. @limit Discovery */
 export const MAX_CLAIM_NAME_BYTES = coreLimits.claimName
+
+/** A claim reports a silent arbiter after one claim lease, but at the latest after this time. @limit Internal */
+const MAX_SILENCE_MS = 15_000
+/** Silence is counted in checks, so that a pause of this process does not count. */
+const CHECKS = 6
 
 /** Options for `claim`. */
 export interface ClaimOptions {
@@ -68,6 +68,12 @@ export interface Claim extends AsyncDisposable {
 }
 
 let lastId = 0
+
+/** Why a claim gets no answer. `hasArbiter` is false while none is elected. */
+interface Silence {
+  readonly hasArbiter: boolean
+  readonly why: string
+}
 
 /**
  * Acquires a mesh-wide lock on a name, waiting while another actor holds it. A cancel point.
@@ -265,4 +271,45 @@ function showLoss(why: ClaimLoss, holder: ActorRef | undefined): string {
     case 'fenced':
       return `was lost: ${holder === undefined ? 'another actor was granted it' : `${showActor(holder)} holds it`} with a higher token`
   }
+}
+
+/** Reports that this actor's claims get no answer, once for each arbiter. Returns a function that stops watching. */
+function watchSilence(discovery: Discovery, report: (silence: Silence) => void): () => void {
+  const { state } = discovery
+  const silentChecks = new Map<string | undefined, number>()
+  let { ackedAt } = state.claims
+  const check = (): void => {
+    if (state.claims.ackedAt !== ackedAt) silentChecks.clear()
+    ackedAt = state.claims.ackedAt
+    const arbiter = state.arbiter?.peerId
+    if (arbiter !== undefined && !mayLackRoute(discovery, arbiter)) return
+    const checks = (silentChecks.get(arbiter) ?? 0) + 1
+    silentChecks.set(arbiter, checks)
+    if (checks !== CHECKS) return
+    const why = arbiter === undefined ? explainNoArbiter(discovery) : explainNoAnswer(discovery, arbiter)
+    report({ hasArbiter: arbiter !== undefined, why })
+  }
+  const timer = startMeshInterval(Math.min(state.profile.claimLease, MAX_SILENCE_MS) / CHECKS, check)
+  return () => stopTimer(timer)
+}
+
+/** An arbiter that is linked or suspected is slow or dead. It will answer or be replaced. */
+function mayLackRoute({ state, root }: Discovery, arbiter: string): boolean {
+  return arbiter !== root && !state.links.has(arbiter) && !state.liveness.suspicions.has(arbiter)
+}
+
+function explainNoAnswer(discovery: Discovery, arbiter: string): string {
+  const { self, root, directory } = discovery
+  const rootRef = showActor({ name: directory.get(root)?.name ?? 'an actor', id: root })
+  const through = self.id === root ? '' : ` through the root ${rootRef}`
+  return `the arbiter does not answer${through}: ${explainNoRoute(discovery, arbiter)}`
+}
+
+function explainNoArbiter(discovery: Discovery): string {
+  const { state, self, root } = discovery
+  // Only a root has links to the electors.
+  const electors = self.id === root ? committeeOf(state).flatMap((seat) => holderOf(state, seat) ?? []) : []
+  const unlinked = electors.includes(root) ? electors.find((id) => id !== root && !state.links.has(id)) : undefined
+  const cure = unlinked === undefined ? "run 'greenroom doctor'" : explainNoRoute(discovery, unlinked)
+  return `the mesh has no arbiter, which needs a majority of the electors to reach each other: ${cure}`
 }

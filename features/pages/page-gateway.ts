@@ -4,10 +4,10 @@ import { WebSocketServer } from 'ws'
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { pause, waitAtMost } from '../../node/async/wait-at-most.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
+import { showGiven } from '../../node/input/read-options.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { UserGreeting } from '../../rpc/guest/guest-protocol.ts'
-import { refuseOrigin } from './check-origin.ts'
 import { pageGateways, PAGES_GROUP } from './feature.ts'
 import { type Login, logIn } from './login.ts'
 import { type AcceptedPages, type AcceptPagesOptions, type PageSettings, readPageOptions } from './page-options.ts'
@@ -185,3 +185,25 @@ export class PageGateway implements AcceptedPages {
 
 /** A socket closes after its error, and a page that was not accepted has nothing to clean up. */
 function ignoreError(): void {}
+
+/**
+ * Says why a request's origin is refused, if it is. A browser sends the site's cookies with a WebSocket that another
+ * site opens, and always names that site. A page can set none of the headers that are read here.
+ */
+function refuseOrigin({ headers, socket }: IncomingMessage, listed: readonly string[]): string | undefined {
+  const { origin } = headers
+  // This is no browser, so it has no other person's cookies.
+  if (origin === undefined || listed.includes(origin)) return undefined
+  const host = firstOf(headers['x-forwarded-host']) ?? headers.host ?? ''
+  const protocol = firstOf(headers['x-forwarded-proto'])
+  const schemes = 'encrypted' in socket || protocol === 'https' || protocol === 'wss' ? ['https'] : ['https', 'http']
+  if (schemes.some((scheme) => URL.parse(`${scheme}://${host}`)?.origin === origin)) return undefined
+  return (
+    `a page of ${showGiven(origin)} was refused at the host ${showGiven(host)}. If the page is yours, add it to the ` +
+    "'origins' of acceptPages, or have your proxy pass the Host header on (nginx: proxy_set_header Host $http_host; Vite: no changeOrigin)"
+  )
+}
+
+function firstOf(header: string | string[] | undefined): string | undefined {
+  return header?.toString().split(',', 1)[0]!.trim()
+}

@@ -1,8 +1,11 @@
 // One call of `runProcess`.
 import type { ChildProcess } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { closeSync, existsSync, openSync, readSync, statSync } from 'node:fs'
+import { basename, delimiter, resolve } from 'node:path'
 import type { Writable } from 'node:stream'
+import { fileURLToPath } from 'node:url'
 import { areaLog } from '../../node/actor/log.ts'
+import { visible } from '../../node/actor/safe-text.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError, InvalidArgument, ProcessFailed } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
@@ -14,7 +17,6 @@ import { type ProcessGroup, spawnGroup } from './process-group.ts'
 import { OutputReader } from './program-output.ts'
 import { ProgramPipes } from './program-pipes.ts'
 import type { ProcessOutput, RunProcessOptions } from './run-process-types.ts'
-import { findScriptFault } from './script-faults.ts'
 
 /** The default `graceMs` of `runProcess`. @limit Option */
 const PROCESS_GRACE_MS = 2_000
@@ -38,6 +40,10 @@ const OPTIONS: OptionTypes<RunProcessOptions> = {
   env: (given, path) => option.record(given, path) as RunProcessOptions['env'],
   graceMs: option.milliseconds(0),
 }
+
+/** Linux reads no more of a script's first line. */
+const FIRST_LINE_BYTES = 256
+const SHELLS = new Set(['sh', 'bash', 'dash', 'ash', 'ksh', 'zsh'])
 
 export class Program {
   readonly #command: string
@@ -170,4 +176,50 @@ async function writeInput(stdin: Writable, input: NonNullable<RunProcessOptions[
     if (error) return
   }
   stdin.end()
+}
+
+/** What is wrong with the script that a failed command names, with the cure. Undefined if nothing is, or it is no script. */
+function findScriptFault(
+  command: string,
+  args: readonly string[],
+  { cwd = '.', env }: RunProcessOptions,
+): string | undefined {
+  try {
+    const folder = cwd instanceof URL ? fileURLToPath(cwd) : cwd
+    if (SHELLS.has(basename(command))) {
+      const file = resolve(folder, args.find((arg) => !arg.startsWith('-')) ?? '')
+      return firstLineOf(file).endsWith('\r') ? describeCrlf(file) : undefined
+    }
+    const searched = command.includes('/') ? [''] : (env?.['PATH'] ?? process.env['PATH'] ?? '').split(delimiter)
+    const file = searched.map((one) => resolve(folder, one, command)).find(existsSync)
+    return file && faultOfFirstLine(file)
+  } catch {
+    // It is no file that this user can read. The failure is reported without this hint.
+    return undefined
+  }
+}
+
+function faultOfFirstLine(file: string): string | undefined {
+  const line = firstLineOf(file)
+  const interpreter = /^#!\s*(\/\S+)/.exec(line)?.[1]
+  if (interpreter === undefined) return undefined
+  if (line.endsWith('\r')) return describeCrlf(file)
+  if (existsSync(interpreter)) return undefined
+  return visible(`the interpreter ${interpreter} is missing: install it, or correct the first line of ${file}`)
+}
+
+function describeCrlf(file: string): string {
+  return `the script ${visible(file)} has Windows line ends (CRLF): save it with LF`
+}
+
+function firstLineOf(file: string): string {
+  // To read a pipe or a terminal would block.
+  if (!statSync(file).isFile()) return ''
+  const bytes = Buffer.alloc(FIRST_LINE_BYTES)
+  const fd = openSync(file, 'r')
+  try {
+    return bytes.toString('utf8', 0, readSync(fd, bytes)).split('\n')[0]!
+  } finally {
+    closeSync(fd)
+  }
 }

@@ -1,6 +1,6 @@
 import { pathToFileURL } from 'node:url'
 import { expect, test, vi } from 'vitest'
-import { specOf } from '../../deploy/process/deployed-spec.ts'
+import { specOf } from '../../deploy/process/file-runner.ts'
 import type { Release } from '../../deploy/records/deployment.ts'
 import { describeFailure } from '../../deploy/runtime/explain-boot-failure.ts'
 import { Cancelled, joinMesh } from '../../index.ts'

@@ -1,19 +1,31 @@
 // The life of a deployment's working copies; see docs/internals/code-format.md. Only the store's thread runs this.
 import fs from 'node:fs'
 import { dirname, extname, join } from 'node:path'
+import { visible } from '../../../node/actor/safe-text.ts'
+import { GreenroomError } from '../../../node/errors/errors.ts'
 import { flush } from '../../../node/files/replace-file.ts'
+import { statOf } from '../cache/stored-files.ts'
 import type { StorePlace } from '../cache/trees.ts'
-import { checkPersisted } from './check-persisted.ts'
 import { copiesFolder } from './copies-folder.ts'
 import { copyFolder, type CopySpec, folderName, isWithin, outermost } from './copy-spec.ts'
-import { Copy, type CopyRecord } from './copy.ts'
+import { Copy, type CopyRecord, linkPaths } from './copy.ts'
 import { databaseOf, exists, listFiles, remove } from './files.ts'
 import { copyAddedFiles, fillCopy, refillCopy, restoreLeftovers } from './fill-copy.ts'
 import { foldersOfVanishingAssets, keepAssets } from './kept-assets.ts'
 import * as notes from './notes.ts'
 import { PersistedData } from './persisted-data.ts'
 import { isOwnCache } from '../format/own-cache.ts'
-import { haveSameContent, isRemade } from './remade-files.ts'
+
+const CODE = /\.[cm]?[jt]sx?$|(?:^|\/)package\.json$/
+
+/** A larger file is not compared with the next version's, and counts as left behind. @limit Internal */
+const MAX_COMPARED_BYTES = 32 * 1024 * 1024
+
+const CACHE = /(?:^|\/)(?:node_modules\/\.(?:cache|vite)|\.next\/cache)\/|\.tsbuildinfo$/
+/** Only tools write into these. `.next/standalone` is a whole application. */
+const TOOL_FOLDER = /^(?:.*\/)?\.(?:cache|next(?!\/standalone)|nuxt|svelte-kit|turbo|parcel-cache|prisma)(?=\/)/
+/** Compiled programs also keep data beside their code, so only code counts here. */
+const COMPILED = /(?:^|\/)(?:dist|build|out|generated|\.output)\/.*\.(?:[cm]?js|d\.[cm]?ts|map|css)$/
 
 /** The ending of a folder: a whole copy, the leftovers of a stopped one, or those of a release that never took over. */
 type Kind = '' | '.left' | '.failed'
@@ -177,4 +189,43 @@ export class DeploymentCopies {
       .map((name) => new Copy(this.#place, join(folder, name)))
       .toSorted((a, b) => b.time - a.time)
   }
+}
+
+/** @throws GreenroomError `DEPLOY_FAILED` if a link to the data cannot take the place of a persisted path */
+function checkPersisted(copy: Copy): void {
+  for (const path of copy.persisted) {
+    const fault = faultOf(copy, path)
+    if (fault !== undefined)
+      throw new GreenroomError('DEPLOY_FAILED', visible(`'${copy.toRoot(path)}' cannot be persisted, because ${fault}`))
+  }
+}
+
+function faultOf(copy: Copy, path: string): string | undefined {
+  const files = [...copy.shipped.keys()]
+  // Moved code would not find its imports either, not even that of the running release.
+  const code = files.find((file) => isWithin(file, [path]) && CODE.test(file))
+  if (code !== undefined)
+    return `no deploy would update '${copy.toRoot(code)}': give --persist a folder or file that holds only data`
+
+  const fileAbove = files.find((file) => path.startsWith(`${file}/`))
+  if (fileAbove !== undefined) return `'${copy.toRoot(fileAbove)}' is a file: give --persist the real path`
+
+  // A link between the two trees is a folder in the copy.
+  const links = copy.trees.flatMap((tree) => linkPaths(copy.place, tree))
+  const link = links.find((one) => isWithin(path, [one]) && !files.some((file) => isWithin(file, [one])))
+  return link === undefined ? undefined : `'${copy.toRoot(link)}' is a link: give --persist the real path`
+}
+
+/** Whether a path from the project's root is a cache, or build output whose folder the next copy has too. */
+function isRemade(path: string, next: Copy | undefined): boolean {
+  if (CACHE.test(path)) return true
+  const folder = TOOL_FOLDER.exec(path)?.[0] ?? (COMPILED.test(path) ? dirname(path) : undefined)
+  return folder !== undefined && next !== undefined && exists(next.inRoot(folder))
+}
+
+function haveSameContent(one: string, other: string): boolean {
+  const [a, b] = [statOf(one), statOf(other)]
+  if (a === undefined || a.size !== b?.size || a.size > MAX_COMPARED_BYTES) return false
+  if (a.isSymbolicLink() && b.isSymbolicLink()) return fs.readlinkSync(one) === fs.readlinkSync(other)
+  return a.isFile() && b.isFile() && fs.readFileSync(one).equals(fs.readFileSync(other))
 }

@@ -1,30 +1,22 @@
-import { lstatSync, realpathSync } from 'node:fs'
+import { lstatSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { MAX_MANIFEST_FILES } from '../format/read-manifest.ts'
 import { isCode, type Import } from './find-imports.ts'
+import { relativePath } from './globs.ts'
 import type { LeftOut, Reasons } from './left-out.ts'
-import { reasonToLeave } from './opened-files.ts'
 import { pace } from './pace.ts'
-import {
-  UNREADABLE,
-  ancestorsOf,
-  isAbsoluteSpecifier,
-  isFile,
-  isInside,
-  isInstalled,
-  packageAt,
-  parseObject,
-  pathOf,
-  placeOf,
-  statOf,
-  type Dependency,
-  type Resolver,
-} from './resolver.ts'
-import { hidesSecret, isSecret } from './secrets.ts'
-import { namedPackagesOf, readSettings } from './settings.ts'
+import { ancestorsOf, type Dependency, isAbsoluteSpecifier, isFile, isInside, isInstalled, packageAt, parseObject, pathOf, placeOf, type Resolver, statOf, UNREADABLE } from './resolver.ts'
+import { hasSecretName, hidesSecret, isSecret } from './secrets.ts'
+import { exclusionsOf, namedPackagesOf, readSettings } from './settings.ts'
 import type { Pinned, Snapshot } from './snapshot.ts'
-import { referencesOf, textOf, type ScanContext } from './sources.ts'
+import { referencesOf, type ScanContext, textOf } from './sources.ts'
+
+/** The largest file that is sent because a `new URL` names it. A larger one needs `greenroom.include`. @limit Shipping */
+const MAX_OPENED_FILE_BYTES = 16 * 1_024 ** 2
+
+const LOCAL_DATA = /\.(db3?|sqlite3?|duckdb|[lmr]db|nedb|log|pid|lock)([-.](wal|shm|journal))?$/i
+const SQLITE_HEADER = 'SQLite format 3\0'
 
 /** Everything that some entries, or a folder, need outside of installed packages. Paths are absolute. */
 export interface OwnTree {
@@ -350,4 +342,31 @@ function linksTo(path: string, real: string): { links: Need[]; file: string } {
     }))
   const file = lstatSync(path).isSymbolicLink() ? placeOf(path) : real
   return { links, file }
+}
+
+/** Why an existing path that the file `from` opens is not sent. Undefined if it is sent. */
+async function reasonToLeave(
+  path: string,
+  from: string,
+  { resolver, snapshot, git }: ScanContext,
+): Promise<LeftOut['why'] | undefined> {
+  const real = realpathSync.native(path)
+  const scopes = resolver.scopesOf(dirname(from))
+  const [scope = dirname(from)] = scopes
+  if (exclusionsOf(resolver.packageIn(scope) ?? {}).excludes(relativePath(scope, path))) return 'excluded'
+  if (hasSecretName(path) || hasSecretName(real)) return 'secret'
+
+  const stat = statSync(real)
+  const isInProject = isInside(real, scopes.at(-1) ?? scope)
+  if (!stat.isFile() || !isInProject || stat.size > MAX_OPENED_FILE_BYTES || LOCAL_DATA.test(real))
+    return 'not imported'
+  if (isInstalled(real)) return undefined
+
+  const pinned = await snapshot.pin(real)
+  if (pinned.holdsKey) return 'secret'
+  if (snapshot.text(pinned).startsWith(SQLITE_HEADER)) return 'not imported'
+  if (!(await git.isIgnored(real))) return undefined
+  // Build output is ignored together with its assets.
+  const shared = ancestorsOf(dirname(from)).find((folder) => isInside(real, folder))!
+  return (await git.isIgnored(shared)) ? undefined : 'ignored'
 }

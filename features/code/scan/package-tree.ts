@@ -1,4 +1,5 @@
-import { join, sep } from 'node:path'
+import { readFileSync, readdirSync, realpathSync } from 'node:fs'
+import { dirname, join, sep } from 'node:path'
 import { GreenroomError, InvalidArgument } from '../../../node/errors/errors.ts'
 import type { HostPackage, Platform } from '../format/manifest.ts'
 import { ownPlatform, showPlatform } from '../format/platform.ts'
@@ -6,10 +7,12 @@ import type { Reasons } from './left-out.ts'
 import type { OwnTree } from './own-tree.ts'
 import { pace } from './pace.ts'
 import type { Globs } from './globs.ts'
-import { fieldOf, isInstalled, listedIn, type Dependency, type PackageJson, type Resolver } from './resolver.ts'
+import { type Dependency, fieldOf, isFile, isInstalled, listedIn, modulesFolderOf, type PackageJson, type Resolver, statOf } from './resolver.ts'
 import { exclusionsOf } from './settings.ts'
 import type { ScanContext } from './sources.ts'
-import { generatedFoldersOf, hoistedLinksOf } from './undeclared.ts'
+
+/** Hidden folders of package managers, caches, and what an interrupted npm leaves. */
+const NOT_GENERATED = /^\.(bin|pnpm.*|bun|deno|store|staging|ignored.*|git|vite.*|astro|te?mp|.*cache.*|.+-\w{8})$/
 
 /** The installed packages that some own files need on one platform. Paths are absolute. */
 export interface PackageTree {
@@ -34,6 +37,9 @@ interface Placed {
 type Need = 'required' | 'optional' | 'optional peer'
 
 const PLATFORM_FIELDS = ['os', 'cpu', 'libc'] as const
+
+/** By real folder. */
+type Packages = ReadonlyMap<string, { readonly name: string }>
 
 /** @throws GreenroomError `WRONG_PLATFORM` if a package's build for that platform is not installed here */
 export async function packageTreeOf(own: OwnTree, platform: Platform, context: ScanContext): Promise<PackageTree> {
@@ -267,4 +273,49 @@ function installAdvice(missing: ReadonlyMap<string, readonly string[]>, platform
     /^[\w@/.:-]+$/.test(build) ? build : `"${build}"`,
   )
   return `run: npm install --no-save --force ${builds.join(' ')} (a plain npm install removes them again)`
+}
+
+/** The links through which pnpm lets any package find these, as a framework finds its view engine. */
+function hoistedLinksOf(packages: Packages): Map<string, string> {
+  const links = new Map<string, string>()
+  for (const [folder, { name }] of packages) {
+    const store = /^.*[\\/]node_modules[\\/]\.pnpm(?=[\\/])/.exec(folder)?.[0]
+    if (store === undefined) continue
+    for (const path of [join(store, 'node_modules', name), join(dirname(store), name)])
+      if (statOf(path) !== undefined && realpathSync.native(path) === folder) links.set(path, folder)
+  }
+  return links
+}
+
+/**
+ * The folders that a generator has written beside these packages, such as `node_modules/.prisma`.
+ *
+ * @param which `used` leaves out those to which none of these packages refers
+ */
+async function generatedFoldersOf(packages: Packages, which: 'all' | 'used'): Promise<Dependency[]> {
+  const generated: Dependency[] = []
+  for (const [modules, neighbours] of Map.groupBy(packages, ([folder]) => modulesFolderOf(folder))) {
+    if (modules === undefined) continue
+    for (const entry of readdirSync(modules, { withFileTypes: true })) {
+      const { name } = entry
+      if (!entry.isDirectory() || !name.startsWith('.') || NOT_GENERATED.test(name)) continue
+      const folder = join(modules, name)
+      if (which === 'all' || (await isUsed(name, new Map(neighbours)))) generated.push({ name, path: folder, folder })
+    }
+  }
+  return generated
+}
+
+/** Whether a hidden folder is named after a package, or in a script at the top of one. */
+async function isUsed(hidden: string, packages: Packages): Promise<boolean> {
+  if (packages.values().some(({ name }) => name.split(/[@/]/).includes(hidden.slice(1)))) return true
+  for (const folder of packages.keys()) {
+    const scripts = readdirSync(folder).filter((name) => /\.[cm]?js$/.test(name))
+    for (const file of scripts.map((name) => join(folder, name)).filter(isFile)) {
+      await pace()
+      const content = readFileSync(file)
+      if (["'", '"', '/'].some((before) => content.includes(before + hidden))) return true
+    }
+  }
+  return false
 }

@@ -11,7 +11,7 @@ import type { Target } from '../../../rpc/caller/target.ts'
 import { type DebugHooks, setDebugHooks } from '../../../rpc/debug-hooks.ts'
 import { ask, isBuiltin } from '../../../rpc/functions/define-builtin.ts'
 import { DEBUG, DEBUG_ENROL } from '../builtins.ts'
-import type { ExposedFunction } from '../../../rpc/functions/exposed.ts'
+import type { AnyFunction, ExposedFunction } from '../../../rpc/functions/exposed.ts'
 import type { ActorProcess } from '../../../nursery/process/actor-process.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { requesterOf } from '../../../nursery/runtime/requester.ts'
@@ -22,11 +22,12 @@ import type { DebugSettings } from '../settings.ts'
 import { unwrapped } from '../viewer/agent-client.ts'
 import { authorise, authoriseForChild, recordAct } from './access.ts'
 import { AgentThread } from './agent-thread.ts'
-import { catchFailures } from './catch-failures.ts'
 import { Holds } from './holds.ts'
 import { startChildAgent } from './start-agent.ts'
-import { stackOf, TaskStops } from './task-stops.ts'
+import { type Decision, stackOf, TaskStops } from './task-stops.ts'
 import { grantsOfActor } from '../../grants/lazy-grants.ts'
+
+type Decide = (error: unknown, args: readonly unknown[]) => Promise<Decision>
 
 /** The part of the debugger that runs in the actor's own thread. */
 export class ActorDebugger implements DebugHooks {
@@ -204,5 +205,43 @@ export class ActorDebugger implements DebugHooks {
   async #framesOf(call: PendingCall): Promise<readonly Frame[]> {
     const [site] = [call, ...(call.scope?.lineage() ?? [])].flatMap((key) => this.#callSites.get(key) ?? [])
     return (await this.#agent?.calls.call('locate', stackOf(site)).catch(() => undefined)) ?? []
+  }
+}
+
+/**
+ * Wraps an exposed function so that `decide` can retry or answer a failed call. A stream is retried from its start, and
+ * an answer becomes its last item.
+ *
+ * @param ready delays the call until the terminal is attached
+ */
+function catchFailures(
+  { kind, call }: ExposedFunction,
+  ready: Promise<void> | undefined,
+  decide: Decide,
+): AnyFunction {
+  if (kind === 'stream')
+    return async function* (...args: unknown[]): AsyncGenerator<unknown, unknown> {
+      await ready
+      for (;;) {
+        try {
+          return yield* call(...args) as AsyncIterable<unknown>
+        } catch (error) {
+          const decision = await decide(error, args)
+          if (decision === 'continue') throw error
+          if (decision !== 'retry') return yield decision.answer
+        }
+      }
+    }
+  return async (...args: unknown[]): Promise<unknown> => {
+    if (ready !== undefined) await ready
+    for (;;) {
+      try {
+        return await call(...args)
+      } catch (error) {
+        const decision = await decide(error, args)
+        if (decision === 'continue') throw error
+        if (decision !== 'retry') return decision.answer
+      }
+    }
   }
 }
