@@ -31,7 +31,7 @@ const OPTIONS: OptionTypes<WebJoinOptions> = {
   signal: option.signal,
 }
 
-interface Queue {
+interface TopicQueue {
   readonly outbox: Outbox
   /** One for each message in the outbox, in order. */
   readonly receipts: PromiseWithResolvers<unknown>[]
@@ -148,7 +148,7 @@ function readActor(actor: string | ActorRef): ActorRef | { readonly name: string
 /** Sends a page's messages in batches. Each topic has its own queue, so a refused topic fails no other. */
 class Publisher {
   readonly #gateway: WebPortal
-  readonly #queues = new Map<string, Queue>()
+  readonly #queues = new Map<string, TopicQueue>()
 
   constructor(gateway: WebPortal) {
     this.#gateway = gateway
@@ -164,8 +164,8 @@ class Publisher {
     await receipt.promise
   }
 
-  #newQueue(topic: string): Queue {
-    const receipts: Queue['receipts'] = []
+  #newQueue(topic: string): TopicQueue {
+    const receipts: TopicQueue['receipts'] = []
     const outbox = new Outbox(async (publications) => {
       const sent = ask(this.#gateway, PUBLISH, publications)
       const count = publications.reduce((sum, [, batch]) => sum + countOf(batch), 0)

@@ -190,7 +190,7 @@ function givenVariables(
   warn: (message: string) => void,
 ): GivenVariables {
   const values = [...envFile.flatMap((file) => readEnvFile(file, warn)), ...readEnvFlags(env || [])]
-  return { values: merged(values), replacesAll: env === false || envFile.length > 0 }
+  return { values: mergeVariables(values), replacesAll: env === false || envFile.length > 0 }
 }
 
 /** The variables of the next release. Those that stay come from a host, so that a new host gets them too. */
@@ -202,7 +202,7 @@ async function chooseVariables(
 ): Promise<StampedVariables & { readonly listed: Settings['variables'] }> {
   const listed = deployment.latest?.settings?.variables
   const before = await currentVariables(deployment, meshView)
-  const values = given.replacesAll ? given.values : merged([...before.values, ...given.values])
+  const values = given.replacesAll ? given.values : mergeVariables([...before.values, ...given.values])
   const stamps = restamp(before.stamps, given.replacesAll ? 'all' : given.values.map(([name]) => name), stamp)
   const names = values.map(([name]) => name)
   const dropped = listed?.names.filter((name) => !names.includes(name)) ?? []
@@ -214,7 +214,7 @@ async function chooseVariables(
 }
 
 /** The last value of each name, in the order of the names. */
-function merged(variables: Variables): Variables {
+function mergeVariables(variables: Variables): Variables {
   const values = [...new Map(variables)].toSorted(([a], [b]) => (a < b ? -1 : 1))
   const fault = whyNotVariables(values)
   if (fault !== undefined) throw badOption(fault)

@@ -5,7 +5,7 @@ import type { Output } from '../kit/output/output.ts'
 import { type Hosts, readHosts } from '../../deploy/rollout/hosts.ts'
 import { RolloutError } from '../../deploy/rollout/rollout-error.ts'
 
-/** How Node prints such an error when it is uncaught: the class and message, the stack, and the code. */
+/** How Node prints an uncaught refusal of stored runs or states: the class and message, the stack, and the code. */
 const TRIAL_REFUSAL =
   /\n +GreenroomError(?: \[\w+\])?: ((?:(?!\n +GreenroomError).)+?)(?:\n {6}at [^\n]*)*\n +code: '(?:RUNS_DO_NOT_FIT|FIELDS_FAILED)'.*?\n {2}\}/s
 

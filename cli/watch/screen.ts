@@ -34,7 +34,7 @@ const QUIT_HINT = '  ? help  q quit'
 
 /** The tabs from the key 6 on. */
 const OPTIONAL_TABS = ['pools, services and topics', ...FEATURE_TABS.map(({ name }) => name)]
-const KEYS: readonly (readonly [string, string])[] = [
+const HELP_KEYS: readonly (readonly [string, string])[] = [
   ['1 to 5, Tab', 'mesh, actors, streams, events, departed actors'],
   [OPTIONAL_TABS.map((_, i) => 6 + i).join(', '), OPTIONAL_TABS.join('; ')],
   ['up, down, j, k', 'selects a row, or scrolls; also PgUp, PgDn, Home, End'],
@@ -48,7 +48,7 @@ const KEYS: readonly (readonly [string, string])[] = [
   ['space', 'pauses or resumes the screen'],
   ['q, Ctrl-C', 'quits'],
 ]
-const WORDS = [
+const HELP_LEGEND = [
   '* marks the arbiter. HEALTH: up; late (event loop delay of 100 ms or more);',
   ...FEATURE_VIEWS.flatMap(({ health }) => (health === undefined ? [] : `${health.label} (${health.meaning});`)),
   'unsure (some of its probes fail); SUSPECT (other roots cannot reach it);',
@@ -57,7 +57,7 @@ const WORDS = [
   'SIZE: workers, usable replicas or subscribers. FAILED of a topic: lost messages.',
 ]
 
-const TONES: Readonly<Record<string, Tone>> = { error: 'bad', warn: 'warn', info: 'good' }
+const LOG_TONES: Readonly<Record<string, Tone>> = { error: 'bad', warn: 'warn', info: 'good' }
 
 /** A rendered frame, and the page that key presses apply to. */
 export interface Screen {
@@ -295,7 +295,7 @@ function footer(seen: ScreenData, view: ViewState, hasRow: boolean, columns: num
   if (seen.note !== undefined) return cutLine([span(seen.note.text, seen.note.bad ? 'bad' : 'good')], columns)
   if (view.helping) return cutLine([span('any key goes back, q quits', 'dim')], columns)
   // Keep the quit hint visible in the narrowest window.
-  return [...cutLine([span(keysOf(view, hasRow), 'dim')], columns - QUIT_HINT.length), span(QUIT_HINT, 'dim')]
+  return [...cutLine([span(keyHints(view, hasRow), 'dim')], columns - QUIT_HINT.length), span(QUIT_HINT, 'dim')]
 }
 
 function question({ act, actor, below, asked }: Confirmation, columns: number): Line {
@@ -310,7 +310,7 @@ function question({ act, actor, below, asked }: Confirmation, columns: number): 
   return cutLine([...cutLine([span(words, 'bad')], room), span(` ${key}`, 'strong')], columns)
 }
 
-function keysOf(view: ViewState, hasRow: boolean): string {
+function keyHints(view: ViewState, hasRow: boolean): string {
   if (view.log !== undefined) return 'Esc back  up/down scroll  f follow  v level  c cancel'
   if (view.detail !== undefined) return 'Esc back  l log  c cancel  X kill  up/down scroll'
   const ofRow = hasRow && view.tab !== 'gone' ? 'Enter look  l log  c cancel  ' : ''
@@ -319,8 +319,8 @@ function keysOf(view: ViewState, hasRow: boolean): string {
 
 /** The help screen, truncated to fit. */
 function helpLines(columns: number, rows: number): Line[] {
-  const keys = KEYS.map(([key, does]): Line => cutLine([span(` ${key.padEnd(15)} `, 'accent'), span(does)], columns))
-  const words = WORDS.map((text): Line => cutLine([span(` ${text}`, 'dim')], columns))
+  const keys = HELP_KEYS.map(([key, does]): Line => cutLine([span(` ${key.padEnd(15)} `, 'accent'), span(does)], columns))
+  const words = HELP_LEGEND.map((text): Line => cutLine([span(` ${text}`, 'dim')], columns))
   return [...keys, [span('')], ...words].slice(0, rows)
 }
 
@@ -338,7 +338,7 @@ function logLines(
     if ('missing' in line) return [[time, span(visible(line.missing), 'warn')]]
     if (LEVELS.indexOf(line.level) < from) return []
     const [first = '', ...rest] = line.text.split('\n').map(visible)
-    const word = span(`${line.level.toUpperCase().padEnd(5)} `, TONES[line.level] ?? 'dim')
+    const word = span(`${line.level.toUpperCase().padEnd(5)} `, LOG_TONES[line.level] ?? 'dim')
     return [[time, word, span(`${visible(line.area)}: ${first}`)], ...rest.map((text): Line => [span(`    ${text}`)])]
   })
   if (lines.length > 0) return lines.map((line) => cutLine(line, columns))

@@ -19,8 +19,8 @@ import { scaled, SETTLE_MS } from '../waits.ts'
 // Their set-up may call those groups, and waits 10 s for a member by default.
 const JOIN_DELAY_MS = 5_000
 
-/** Also the longest gap between two starts that count as one after the other. */
-const POLL_MS = 100
+/** Between checks for starting children. Also the longest gap between two starts that count as one after the other. */
+const CHILDREN_POLL_MS = 100
 
 /** Begins the main function, and waits until the actor is ready. Returns its groups. */
 export async function setUpDeployed(
@@ -109,7 +109,7 @@ async function untilChildrenStarted(runtime: ActorRuntime, deadline: number): Pr
   let wasStarting = awaited.size > 0
   while ((wasStarting || late().length > 0) && performance.now() < deadline) {
     wasStarting = late().length > 0
-    await pause(POLL_MS, { scopes: [runtime.scope] })
+    await pause(CHILDREN_POLL_MS, { scopes: [runtime.scope] })
     // A program that retries, or starts an actor for each job, would never be done.
     if ([...awaited].some(({ ended }) => ended)) continue
     for (const child of startingChildren(runtime)) awaited.add(child)

@@ -73,7 +73,10 @@ function isJsonStructure(text: string): boolean {
   }
 }
 
-/** The texts in which a value, or a secret part of it, may show in output. */
+/**
+ * The texts in which a value, or a secret part of it, may show in output. A program seldom prints a variable as it was
+ * given: it parses a URL, decodes a key, or quotes the value in an error.
+ */
 function spellingsOf(value: string): Set<string> {
   const wholes = [value, ...fromBase64(value)]
   const secrets = [...wholes, ...wholes.flatMap(secretParts)].flatMap((secret) => [secret, unescape(secret)])

@@ -46,7 +46,7 @@ export interface RolloutRequest extends ChosenRollout {
 }
 
 /** `isOlder`: the host is of 0.3.0. */
-type Outcome = DeployOutcome & { readonly isOlder: boolean }
+type OrderOutcome = DeployOutcome & { readonly isOlder: boolean }
 
 /** The order that one host was sent. */
 interface SentOrder {
@@ -199,7 +199,7 @@ class RunningRollout {
     return outcome.hasStarted || earlier === undefined || !isGood(earlier)
   }
 
-  async #send(order: SentOrder, portal: Portal): Promise<Outcome> {
+  async #send(order: SentOrder, portal: Portal): Promise<OrderOutcome> {
     const { host, release } = order
     const { deployment } = this.#request
     const { timeoutMs } = changeTimeout(deployment.latest, release)
@@ -288,7 +288,7 @@ async function runCheckWarning(mesh: MeshAccess, targets: readonly HostRef[]): P
   return `warning: ${names} cannot check open runs in a rollback, notice a lost workflow, or follow --ignore-runs: upgrade greenroom there`
 }
 
-async function sendOrder(portal: Portal, order: DeployOrder): Promise<Outcome> {
+async function sendOrder(portal: Portal, order: DeployOrder): Promise<OrderOutcome> {
   try {
     return { ...readOutcome(await ask(portal, DEPLOY_RELEASE, order, operatorName())), isOlder: false }
   } catch (error) {
@@ -302,7 +302,7 @@ async function sendOrderWithCommand(
   portal: Portal,
   order: DeployOrder,
   onProgress: (progress: Exclude<DeployProgress, { type: 'done' }>) => void,
-): Promise<Outcome> {
+): Promise<OrderOutcome> {
   for await (const item of askStream(portal, DEPLOY_WITH_COMMAND, order, operatorName())) {
     const progress = readProgress(item)
     if (progress.type === 'done') return { hasStarted: progress.hasStarted, notes: progress.notes, isOlder: false }

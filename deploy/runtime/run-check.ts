@@ -39,7 +39,7 @@ interface DeployedReplica {
   readonly host: string
 }
 
-interface Found {
+interface FoundReplicas {
   readonly replicas: DeployedReplica[]
   /** Instances with another name, which have not said whose they are. */
   readonly unknown: ActorRecord[]
@@ -205,12 +205,16 @@ function refusal(cause: string, cure: string): GreenroomError {
   return new GreenroomError('DEPLOY_FAILED', `${cause}. ${cure}. ${override}`)
 }
 
-/** @param hosts the peer ids of those to look at */
+/**
+ * Finds the actors of a deployment that serve entities or workflows.
+ *
+ * @param hosts the peer ids of the hosts to look at
+ */
 async function findDeployedReplicas(
   runtime: ActorRuntime,
   name: string,
   hosts: readonly string[],
-): Promise<Found> {
+): Promise<FoundReplicas> {
   const candidates = [...runtime.discovery.state.registry.actors()]
     .flatMap((record) => asDeployedReplica(runtime, record) ?? [])
     .filter(({ host }) => hosts.includes(host))

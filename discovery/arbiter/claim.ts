@@ -32,7 +32,7 @@ export const MAX_CLAIM_NAME_BYTES = coreLimits.claimName
 /** A claim reports a silent arbiter after one claim lease, but at the latest after this time. @limit Internal */
 const MAX_SILENCE_MS = 15_000
 /** Silence is counted in checks, so that a pause of this process does not count. */
-const CHECKS = 6
+const SILENCE_CHECKS = 6
 
 /** Options for `claim`. */
 export interface ClaimOptions {
@@ -285,11 +285,11 @@ function watchSilence(discovery: Discovery, report: (silence: Silence) => void):
     if (arbiter !== undefined && !mayLackRoute(discovery, arbiter)) return
     const checks = (silentChecks.get(arbiter) ?? 0) + 1
     silentChecks.set(arbiter, checks)
-    if (checks !== CHECKS) return
+    if (checks !== SILENCE_CHECKS) return
     const why = arbiter === undefined ? explainNoArbiter(discovery) : explainNoAnswer(discovery, arbiter)
     report({ hasArbiter: arbiter !== undefined, why })
   }
-  const timer = startMeshInterval(Math.min(state.profile.claimLease, MAX_SILENCE_MS) / CHECKS, check)
+  const timer = startMeshInterval(Math.min(state.profile.claimLease, MAX_SILENCE_MS) / SILENCE_CHECKS, check)
   return () => stopTimer(timer)
 }
 

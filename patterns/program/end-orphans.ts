@@ -1,4 +1,4 @@
-// The program that an instance's watcher runs once the root has died. See root-watcher.ts.
+// Ends a process group. Its watcher runs this once the process that started the group has died. See root-watcher.ts.
 //
 //   node end-orphans.js MARKER PID [STARTED_AT]
 import { ProcessTree } from './process-tree.ts'

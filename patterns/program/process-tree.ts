@@ -2,13 +2,13 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { hasProcFiles, listProcesses, type ProcessStat, readProcFile } from './proc-files.ts'
 
-/** Holds a random value for each instance. Its helpers inherit it, also those that leave its process group. */
+/** Holds a random value for each program. Its helpers inherit it, also those that leave its process group. */
 export const MARKER_VARIABLE = 'GREENROOM_PROCESS_TREE'
 
-/** Processes that an instance or its root leaves behind get SIGTERM this long after its end. @limit Internal */
+/** Processes that a program or its parent leaves behind get SIGTERM this long after its end. @limit Internal */
 // Above ORPHAN_GRACE_MS, because a SIGTERM handler could cut an orphaned actor's clean-up short.
 const HELPER_EXIT_MS = 450
-/** Processes that an instance or its root has left behind get SIGKILL this long after SIGTERM. @limit Internal */
+/** Processes that a program or its parent has left behind get SIGKILL this long after SIGTERM. @limit Internal */
 const HELPER_GRACE_MS = 1_000
 /** The wait for killed processes. One that hangs in the kernel is then given up. @limit Internal */
 const HELPER_KILL_MS = 5_000

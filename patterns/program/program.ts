@@ -178,7 +178,10 @@ async function writeInput(stdin: Writable, input: NonNullable<RunProcessOptions[
   stdin.end()
 }
 
-/** What is wrong with the script that a failed command names, with the cure. Undefined if nothing is, or it is no script. */
+/**
+ * What is wrong with the script that a failed command names, with the cure. The system only says that something was not
+ * found. Undefined if nothing is wrong, or the command is no script.
+ */
 function findScriptFault(
   command: string,
   args: readonly string[],

@@ -6,7 +6,7 @@ import { threadEnvironment } from '../../node/system/platform.ts'
 import { findBootFile } from '../../nursery/process/child-entry.ts'
 
 /**
- * The last `read` returns when the kernel closes the dead root's end of the pipe. If Node then fails, as when greenroom
+ * The last `read` returns when the kernel closes the dead parent's end of the pipe. If Node then fails, as when greenroom
  * was uninstalled, the shell at least kills the process group. The trap is for service managers that signal every process.
  */
 const SCRIPT = [
@@ -20,10 +20,10 @@ const SCRIPT = [
 let hasWarned = false
 
 /**
- * A process that ends an instance and its helpers if this root dies, however that happens.
+ * A process that ends a program and its helpers if their parent, this process, dies, however that happens.
  *
  * It waits as a shell, which needs under 2 MB where Node needs 40 MB. It has a session of its own, so that it survives a
- * signal to the process group of the root or of the instance.
+ * signal to the process group of the parent or of the program.
  */
 export class RootWatcher {
   readonly #shell: ChildProcess | undefined
@@ -47,7 +47,7 @@ export class RootWatcher {
     }
   }
 
-  /** Names the instance's process. Call it once. */
+  /** Names the program's process. Call it once. */
   async guard(pid: number, startedAt: number | undefined): Promise<void> {
     this.#shell?.stdin?.write(`${pid} ${startedAt ?? ''}\n`)
     const program = await findProgram()

@@ -16,16 +16,16 @@ import * as notes from './notes.ts'
 import { PersistedData } from './persisted-data.ts'
 import { isOwnCache } from '../format/own-cache.ts'
 
-const CODE = /\.[cm]?[jt]sx?$|(?:^|\/)package\.json$/
+const CODE_FILE = /\.[cm]?[jt]sx?$|(?:^|\/)package\.json$/
 
 /** A larger file is not compared with the next version's, and counts as left behind. @limit Internal */
 const MAX_COMPARED_BYTES = 32 * 1024 * 1024
 
-const CACHE = /(?:^|\/)(?:node_modules\/\.(?:cache|vite)|\.next\/cache)\/|\.tsbuildinfo$/
+const CACHE_FILE = /(?:^|\/)(?:node_modules\/\.(?:cache|vite)|\.next\/cache)\/|\.tsbuildinfo$/
 /** Only tools write into these. `.next/standalone` is a whole application. */
 const TOOL_FOLDER = /^(?:.*\/)?\.(?:cache|next(?!\/standalone)|nuxt|svelte-kit|turbo|parcel-cache|prisma)(?=\/)/
 /** Compiled programs also keep data beside their code, so only code counts here. */
-const COMPILED = /(?:^|\/)(?:dist|build|out|generated|\.output)\/.*\.(?:[cm]?js|d\.[cm]?ts|map|css)$/
+const COMPILED_FILE = /(?:^|\/)(?:dist|build|out|generated|\.output)\/.*\.(?:[cm]?js|d\.[cm]?ts|map|css)$/
 
 /** The ending of a folder: a whole copy, the leftovers of a stopped one, or those of a release that never took over. */
 type Kind = '' | '.left' | '.failed'
@@ -194,16 +194,16 @@ export class DeploymentCopies {
 /** @throws GreenroomError `DEPLOY_FAILED` if a link to the data cannot take the place of a persisted path */
 function checkPersisted(copy: Copy): void {
   for (const path of copy.persisted) {
-    const fault = faultOf(copy, path)
+    const fault = whyNotPersistable(copy, path)
     if (fault !== undefined)
       throw new GreenroomError('DEPLOY_FAILED', visible(`'${copy.toRoot(path)}' cannot be persisted, because ${fault}`))
   }
 }
 
-function faultOf(copy: Copy, path: string): string | undefined {
+function whyNotPersistable(copy: Copy, path: string): string | undefined {
   const files = [...copy.shipped.keys()]
   // Moved code would not find its imports either, not even that of the running release.
-  const code = files.find((file) => isWithin(file, [path]) && CODE.test(file))
+  const code = files.find((file) => isWithin(file, [path]) && CODE_FILE.test(file))
   if (code !== undefined)
     return `no deploy would update '${copy.toRoot(code)}': give --persist a folder or file that holds only data`
 
@@ -218,8 +218,8 @@ function faultOf(copy: Copy, path: string): string | undefined {
 
 /** Whether a path from the project's root is a cache, or build output whose folder the next copy has too. */
 function isRemade(path: string, next: Copy | undefined): boolean {
-  if (CACHE.test(path)) return true
-  const folder = TOOL_FOLDER.exec(path)?.[0] ?? (COMPILED.test(path) ? dirname(path) : undefined)
+  if (CACHE_FILE.test(path)) return true
+  const folder = TOOL_FOLDER.exec(path)?.[0] ?? (COMPILED_FILE.test(path) ? dirname(path) : undefined)
   return folder !== undefined && next !== undefined && exists(next.inRoot(folder))
 }
 

@@ -344,7 +344,12 @@ function linksTo(path: string, real: string): { links: Need[]; file: string } {
   return { links, file }
 }
 
-/** Why an existing path that the file `from` opens is not sent. Undefined if it is sent. */
+/**
+ * Why an existing path that the file `from` opens is not sent. Undefined if it is sent.
+ *
+ * A literal `new URL(…, import.meta.url)` names a template or a worker, but also a database, a log or local settings.
+ * So such a file is sent only if it looks like a part of the program.
+ */
 async function reasonToLeave(
   path: string,
   from: string,

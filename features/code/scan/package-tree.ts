@@ -300,14 +300,14 @@ async function generatedFoldersOf(packages: Packages, which: 'all' | 'used'): Pr
       const { name } = entry
       if (!entry.isDirectory() || !name.startsWith('.') || NOT_GENERATED.test(name)) continue
       const folder = join(modules, name)
-      if (which === 'all' || (await isUsed(name, new Map(neighbours)))) generated.push({ name, path: folder, folder })
+      if (which === 'all' || (await isHiddenFolderUsed(name, new Map(neighbours)))) generated.push({ name, path: folder, folder })
     }
   }
   return generated
 }
 
 /** Whether a hidden folder is named after a package, or in a script at the top of one. */
-async function isUsed(hidden: string, packages: Packages): Promise<boolean> {
+async function isHiddenFolderUsed(hidden: string, packages: Packages): Promise<boolean> {
   if (packages.values().some(({ name }) => name.split(/[@/]/).includes(hidden.slice(1)))) return true
   for (const folder of packages.keys()) {
     const scripts = readdirSync(folder).filter((name) => /\.[cm]?js$/.test(name))
