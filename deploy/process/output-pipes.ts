@@ -1,5 +1,8 @@
 // Node gives a child sockets for its output, and Linux cannot open a socket by the name /dev/stdout. Programs do that, as
 // is usual in containers, so a deployed one gets real pipes. They also let the root read many lines at once.
+//
+// These are named pipes, which can be made synchronously, so no stop or kill can come between a start and its process.
+// `runProcess` also needs /dev/stdin, and so awaits anonymous pipes: see patterns/program/program-pipes.ts.
 import { execFileSync, type SpawnOptions } from 'node:child_process'
 import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync } from 'node:fs'
 import { Socket } from 'node:net'

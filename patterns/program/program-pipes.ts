@@ -1,5 +1,5 @@
 // Real pipes for a program of `runProcess`, because Linux cannot open Node's sockets as /dev/stdin or /dev/stdout.
-// The named pipes of output-pipes.ts will not do: to open one as /dev/stdin blocks for ever once the input has ended.
+// Named pipes, which deployments use, will not do: to open one as /dev/stdin blocks for ever once the input has ended.
 import { type ChildProcess, spawn, type StdioOptions } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, constants, openSync } from 'node:fs'
