@@ -1,4 +1,4 @@
-import { guestInvitationOf, readJoinTarget } from '../../features/joining/find-seeds.ts'
+import { guestInvitationOf, readJoinTarget } from '../../discovery/admission/join-target.ts'
 import type { ArbiterOptions } from '../../index.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 import { readEnv } from '../../node/input/environment.ts'

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { onlyAGuest, secretHere } from '../../discovery/admission/stored-mesh.ts'
-import { guestInvitationOf, readJoinTarget } from '../../features/joining/find-seeds.ts'
+import { guestInvitationOf, readJoinTarget } from '../../discovery/admission/join-target.ts'
 import { currentSignal, run, topic } from '../../index.ts'
 import type { SpEndpoint } from '../../node/network/transports/transport-addresses.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'

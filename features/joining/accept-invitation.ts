@@ -1,5 +1,6 @@
 import { type Invitation, joinKeyOf, readInvitation } from '../../discovery/admission/invitation-format.ts'
 import { redeem } from '../../discovery/admission/join-requests.ts'
+import { meshOfInvitation } from '../../discovery/admission/join-target.ts'
 import { saveLedger } from '../../discovery/admission/ledger-file.ts'
 import { type FormerSecret, Ledger, MAX_FORMER_SECRETS } from '../../discovery/admission/ledger.ts'
 import { nameInUse, readStoredMesh, secretHere } from '../../discovery/admission/stored-mesh.ts'
@@ -11,7 +12,7 @@ import * as option from '../../node/input/option-types.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
-import { isGuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
+import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 
 /**
  * Redeems an invitation and saves the membership. From then on, this user's programs on this machine join the mesh by
@@ -43,13 +44,6 @@ export async function acceptInvitation(
     return { mesh, guest: await (await import('../guest/accept-as-guest.ts')).acceptAsGuest(invitation) }
   await redeemOnce(readInvitation(invitation))
   return { mesh }
-}
-
-/** @throws InvalidArgument if it is not the expected one; GreenroomError `BAD_INVITATION` */
-export function meshOfInvitation(text: string, expected: string | undefined): string {
-  const { mesh } = isGuestInvitation(text) ? readGuestInvitation(text) : readInvitation(text)
-  if (expected === undefined || expected === mesh) return mesh
-  throw new InvalidArgument(`the invitation is to mesh '${mesh}', and mesh '${expected}' was asked for`)
 }
 
 /**

@@ -6,7 +6,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { isGuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 import { joinAtStart } from './accept-invitation.ts'
-import { readJoin } from './find-seeds.ts'
+import { readJoin } from '../../discovery/admission/join-target.ts'
 
 /**
  * See `JoinedMesh.connect`.

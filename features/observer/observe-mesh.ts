@@ -2,7 +2,7 @@ import { checkActorName } from '../../node/input/actor-name.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { runtimeHere } from '../../nursery/runtime/actor-runtime.ts'
-import { JOIN_OPTIONS } from '../joining/find-seeds.ts'
+import { JOIN_OPTIONS } from '../../discovery/admission/join-target.ts'
 import type { MeshObserver } from './mesh-observer.ts'
 
 /** Options for `observeMesh`. */

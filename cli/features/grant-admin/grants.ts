@@ -14,7 +14,7 @@ import type { Column } from '../../kit/output/table.ts'
 import { shortId, visible } from '../../kit/output/text.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
 import { checkInvitation } from '../../../features/guest/gateway-link.ts'
-import { guestInvitationOf, readJoinTarget } from '../../../features/joining/find-seeds.ts'
+import { guestInvitationOf, readJoinTarget } from '../../../discovery/admission/join-target.ts'
 import { currentIo } from '../../kit/io.ts'
 import type { GrantsOptions } from './declare.ts'
 

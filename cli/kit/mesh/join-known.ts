@@ -3,7 +3,7 @@ import { type JoinedMesh, joinMesh, knownMeshes, discovery } from '../../../inde
 import { operatorName } from '../../../node/actor/operator-name.ts'
 import { openMeshView } from './mesh-view.ts'
 import { onlyAGuest } from '../../../discovery/admission/stored-mesh.ts'
-import { guestInvitationOf, readJoinTarget } from '../../../features/joining/find-seeds.ts'
+import { guestInvitationOf, readJoinTarget } from '../../../discovery/admission/join-target.ts'
 
 /** The longest wait for the first connections to the neighbours, in milliseconds. */
 const NEIGHBOURS_MS = 2_000

@@ -7,7 +7,7 @@ import {
   observeMesh,
   type Portal,
 } from '../../../index.ts'
-import { guestInvitationOf, readJoinTarget } from '../../../features/joining/find-seeds.ts'
+import { guestInvitationOf, readJoinTarget } from '../../../discovery/admission/join-target.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { findOne } from './find-one.ts'
 
