@@ -37,6 +37,12 @@ const proxyReports = new LazyState<ProxyReports>(async () => (await import('./pr
 
 /** Runs deployed files and folders under a root with `allowCode`. */
 export const deploy: Feature = {
+  hostDefaults(mesh) {
+    const deployed = deployedDefaults(mesh)
+    if (deployed === undefined) return undefined
+    const { host: _host, ...options } = deployed
+    return options
+  },
   builtins: [
     serve(DEPLOYMENTS, (runtime: ActorRuntime, _peer, name) => keepers.of(runtime)?.list(name) ?? []),
     serve(UNREADY_DEPLOYMENTS, async (runtime: ActorRuntime) => (await keepers.of(runtime)?.startUp.unready()) ?? []),

@@ -5,7 +5,7 @@ import { debug, type DebugFeatureOptions } from '../features/debug/feature.ts'
 import { deploy } from '../deploy/feature.ts'
 import { gateway, type GatewayFeatureOptions } from '../features/gateway/feature.ts'
 import { type GrantFeatureOptions, grants } from '../features/grants/feature.ts'
-import { guest } from '../features/guest/feature.ts'
+import { guest, type GuestSettings } from '../features/guest/feature.ts'
 import { history, type HistoryFeatureOptions } from '../features/history/feature.ts'
 import { hosting, type HostingFeatureOptions } from '../features/hosting/feature.ts'
 import { meters, type MetricsFeatureOptions, prometheus } from '../features/metrics/feature.ts'
@@ -37,6 +37,9 @@ export interface FeatureOptions
     ChaosFeatureOptions,
     GrantFeatureOptions,
     GatewayFeatureOptions {}
+
+/** A root's settings of all features. It lists only the fields that are read outside their feature. */
+export type FeatureSettings = GuestSettings & MdnsFeatureOptions
 
 /** In the order in which their hooks run. */
 export const FEATURES: readonly Feature[] = [

@@ -17,6 +17,7 @@ import {
 import { kinds } from '../kind/kind.ts'
 import type { FeedChange, FeedNews } from '../kind/protocol.ts'
 import { replicaState } from '../replica/replica-state.ts'
+import { haltForCheck, isBeingChecked } from '../workflow/check/trial-channel.ts'
 import type { EntityClient } from './client.ts'
 import type { GatewayEntities } from './gateway-entities.ts'
 
@@ -30,6 +31,7 @@ const gatewayEntities = new LazyState<GatewayEntities, [EntityClient]>(
 
 /** Serves the kinds of entities that are among an actor's modules. */
 export const entities: Feature = {
+  beforeConfigure: () => (isBeingChecked() ? haltForCheck() : undefined),
   builtins: [
     serve(ENTITY_WAITS, (runtime: ActorRuntime, _peer, path) => replicaState.of(runtime)?.waitsOf(path) ?? []),
     serve(ENTITY_FEED, serveFeed),

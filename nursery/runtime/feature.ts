@@ -35,6 +35,14 @@ export interface Feature<
 > {
   /** The types of its options. */
   readonly options?: OptionTypes<Options>
+  /** Runs before a root's options take any effect. The root waits for a returned promise. */
+  beforeConfigure?(): Promise<void> | undefined
+  /**
+   * The options that a host has chosen for a root that it runs. The first feature that has any decides.
+   *
+   * @param mesh the root's option `mesh`, as the program has given it
+   */
+  hostDefaults?(mesh: string | undefined): HostDefaults | undefined
   /**
    * A root's settings; default its options as they are. It must open nothing.
    *
@@ -106,6 +114,14 @@ export interface PlacementAttempt {
   readonly host: Target
   /** Aborts when the actor is no longer wanted. */
   readonly signal: AbortSignal
+}
+
+/** Any options of `run` and `joinMesh`. The program's own replace them. Those listed here have a further rule. */
+export interface HostDefaults {
+  /** The program's groups are added to these. */
+  readonly groups: readonly string[]
+  /** Also says that the host itself keeps a history. */
+  readonly history: boolean
 }
 
 /** What a feature may know of a root when it reads its options. */

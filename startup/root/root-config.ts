@@ -4,18 +4,14 @@ import type { openVoteFile } from '../../discovery/shell/vote-file.ts'
 import { setLogLevel } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
-import { deployedDefaults } from '../../deploy/actor/deployed-defaults.ts'
-import { haltForCheck, isBeingChecked } from '../../durable/workflow/check/trial-channel.ts'
 import { guestInvitationOf, type JoinTarget, readJoinTarget } from '../../discovery/admission/join-target.ts'
 import type { TreeSettings } from '../../nursery/process/boot-message.ts'
 import { WARM_ACTORS } from '../../nursery/process/warm-pool.ts'
 import type { NetworkSettings, privateMesh, RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
 import type { MeshOptions } from './mesh-options.ts'
 import { onlyAGuest } from '../../discovery/admission/stored-mesh.ts'
-import type { GuestSettings } from '../../features/guest/feature.ts'
-import type { MdnsFeatureOptions } from '../../features/network/feature.ts'
-import type { Feature, RootFacts } from '../../nursery/runtime/feature.ts'
-import { FEATURES } from '../features.ts'
+import type { Feature, HostDefaults, RootFacts } from '../../nursery/runtime/feature.ts'
+import { FEATURES, type FeatureSettings } from '../features.ts'
 
 /** The settings of a root: checked, with defaults and environment variables filled in. See {@link MeshOptions}. */
 export interface RootConfig extends JoinTarget {
@@ -25,7 +21,7 @@ export interface RootConfig extends JoinTarget {
       'name' | 'modules' | 'statespace' | 'metadata' | 'hasSetup' | 'drainMs' | 'sharesProcess' | 'carriers'
     >
   /** The settings of all features. */
-  readonly features: GuestSettings & MdnsFeatureOptions
+  readonly features: FeatureSettings
   /** The private mesh to join if there is no `mesh`; default a new one. */
   readonly privateMesh?: ReturnType<typeof privateMesh> | undefined
   /** Without `listen`, the libp2p node picks free local addresses. */
@@ -54,8 +50,11 @@ export async function loadRootConfig(
   isResident = false,
   taker = 'run() or joinMesh()',
 ): Promise<RootConfig> {
-  if (isBeingChecked()) await haltForCheck()
-  const options = withDeployedDefaults(given)
+  for (const feature of FEATURES) {
+    const waiting = feature.beforeConfigure?.()
+    if (waiting !== undefined) await waiting
+  }
+  const options = withHostDefaults(given)
   const {
     name = 'root',
     modules = [],
@@ -77,7 +76,7 @@ export async function loadRootConfig(
   const { mesh, join } = guest === undefined ? target : { mesh: undefined, join: [] }
   const root: RootFacts = {
     isResident,
-    hasRecordingHost: deployedDefaults(given.mesh)?.history === true,
+    hasRecordingHost: hostDefaults(given.mesh)?.history === true,
     refuseInGuest(option) {
       if (guest !== undefined) throw onlyAGuest(target.mesh!, `the option '${option}'`)
     },
@@ -112,7 +111,7 @@ export async function loadRootConfig(
     features: Object.assign(
       { guest },
       ...FEATURES.map((feature) => configure(feature, options, root)),
-    ) as GuestSettings,
+    ) as FeatureSettings,
     keepsIdentity: identity === 'kept',
     locks: isResident ? [] : locksOf(options, mayVote(quorum, name)),
     voteFile: mesh !== undefined && mayVote(quorum, name) ? { mesh, name, stateDir: arbiter.stateDir } : undefined,
@@ -120,12 +119,15 @@ export async function loadRootConfig(
 }
 
 /** In a deployed folder, the host supplies the options that the program leaves out, and adds those of `--group`. */
-function withDeployedDefaults(options: MeshOptions): MeshOptions {
-  const deployed = deployedDefaults(options.mesh)
-  if (deployed === undefined) return options
-  const { host: _host, ...defaults } = deployed
+function withHostDefaults(options: MeshOptions): MeshOptions {
+  const defaults = hostDefaults(options.mesh)
+  if (defaults === undefined) return options
   const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))
   return { ...defaults, ...given, groups: [...new Set([...defaults.groups, ...(options.groups ?? [])])] }
+}
+
+function hostDefaults(mesh: string | undefined): HostDefaults | undefined {
+  return FEATURES.map((feature) => feature.hostDefaults?.(mesh)).find((defaults) => defaults !== undefined)
 }
 
 function locksOf({ identity, gateway, allowCode }: MeshOptions, isElector: boolean): string[] {
