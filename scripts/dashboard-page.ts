@@ -7,7 +7,7 @@ import { licenceNotices } from './bundle/licence-notices.ts'
 const root = join(import.meta.dirname, '..')
 const page = join(root, 'cli/dashboard/page')
 /** The features' rules come last, so that they can override the page's. */
-const STYLES = ['cli/dashboard/page/styles/*.css', '{deploy,durable}/cli/page/*.css']
+const STYLES = ['cli/dashboard/page/styles/*.css', 'cli/{deploy,durable}/page/*.css']
 
 /** Returns the contents of the page's files by name. */
 export async function buildDashboardPage(): Promise<Map<string, string>> {
