@@ -319,7 +319,9 @@ function keyHints(view: ViewState, hasRow: boolean): string {
 
 /** The help screen, truncated to fit. */
 function helpLines(columns: number, rows: number): Line[] {
-  const keys = HELP_KEYS.map(([key, does]): Line => cutLine([span(` ${key.padEnd(15)} `, 'accent'), span(does)], columns))
+  const keys = HELP_KEYS.map(([key, does]): Line =>
+    cutLine([span(` ${key.padEnd(15)} `, 'accent'), span(does)], columns),
+  )
   const words = HELP_LEGEND.map((text): Line => cutLine([span(` ${text}`, 'dim')], columns))
   return [...keys, [span('')], ...words].slice(0, rows)
 }

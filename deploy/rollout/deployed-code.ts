@@ -93,12 +93,7 @@ export class DeployedCode {
  *
  * @throws InvalidArgument for a folder that holds server code, whose old files would become public, or that holds nothing
  */
-function checkAssets(
-  folders: readonly string[],
-  root: string,
-  plan: StartPlan,
-  version: ProjectVersion,
-): string[] {
+function checkAssets(folders: readonly string[], root: string, plan: StartPlan, version: ProjectVersion): string[] {
   const inVersion = (path: string): string => relative(version.folder, path).replaceAll(sep, '/')
   const sent = version.manifests.at(-1)!.manifest.files.map(({ path }) => path)
   return folders.flatMap((folder) => {

@@ -11,7 +11,15 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { askAll, reasonOf, unanswered } from '../../nursery/inspect/ask-all.ts'
 import { ask, askStream } from '../../rpc/functions/define-builtin.ts'
 import { DEPLOY, DEPLOY_RELEASE, DEPLOY_WITH_COMMAND, DEPLOYMENT_NAME } from '../builtins.ts'
-import { DEPLOYED_START_MS, type DeployOrder, type DeployOutcome, type DeployProgress, isPlain, RELEASE_COMMAND_MS, type Variables } from '../records/deployment.ts'
+import {
+  DEPLOYED_START_MS,
+  type DeployOrder,
+  type DeployOutcome,
+  type DeployProgress,
+  isPlain,
+  RELEASE_COMMAND_MS,
+  type Variables,
+} from '../records/deployment.ts'
 import { lacksBuiltin } from '../records/lacks-builtin.ts'
 import { readOutcome, readProgress } from '../records/shapes.ts'
 import { type Deployment, statusOn } from '../status/merged-deployment.ts'

@@ -1,7 +1,15 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import { type ActorRef, FencedOut, GreenroomError, InvalidArgument, LimitExceeded, NameTaken, showActor } from '../../node/errors/errors.ts'
+import {
+  type ActorRef,
+  FencedOut,
+  GreenroomError,
+  InvalidArgument,
+  LimitExceeded,
+  NameTaken,
+  showActor,
+} from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'

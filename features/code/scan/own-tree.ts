@@ -6,7 +6,21 @@ import { isCode, type Import } from './find-imports.ts'
 import { relativePath } from './globs.ts'
 import type { LeftOut, Reasons } from './left-out.ts'
 import { pace } from './pace.ts'
-import { ancestorsOf, type Dependency, isAbsoluteSpecifier, isFile, isInside, isInstalled, packageAt, parseObject, pathOf, placeOf, type Resolver, statOf, UNREADABLE } from './resolver.ts'
+import {
+  ancestorsOf,
+  type Dependency,
+  isAbsoluteSpecifier,
+  isFile,
+  isInside,
+  isInstalled,
+  packageAt,
+  parseObject,
+  pathOf,
+  placeOf,
+  type Resolver,
+  statOf,
+  UNREADABLE,
+} from './resolver.ts'
 import { hasSecretName, hidesSecret, isSecret } from './secrets.ts'
 import { exclusionsOf, namedPackagesOf, readSettings } from './settings.ts'
 import type { Pinned, Snapshot } from './snapshot.ts'

@@ -7,7 +7,17 @@ import type { Reasons } from './left-out.ts'
 import type { OwnTree } from './own-tree.ts'
 import { pace } from './pace.ts'
 import type { Globs } from './globs.ts'
-import { type Dependency, fieldOf, isFile, isInstalled, listedIn, modulesFolderOf, type PackageJson, type Resolver, statOf } from './resolver.ts'
+import {
+  type Dependency,
+  fieldOf,
+  isFile,
+  isInstalled,
+  listedIn,
+  modulesFolderOf,
+  type PackageJson,
+  type Resolver,
+  statOf,
+} from './resolver.ts'
 import { exclusionsOf } from './settings.ts'
 import type { ScanContext } from './sources.ts'
 
@@ -300,7 +310,8 @@ async function generatedFoldersOf(packages: Packages, which: 'all' | 'used'): Pr
       const { name } = entry
       if (!entry.isDirectory() || !name.startsWith('.') || NOT_GENERATED.test(name)) continue
       const folder = join(modules, name)
-      if (which === 'all' || (await isHiddenFolderUsed(name, new Map(neighbours)))) generated.push({ name, path: folder, folder })
+      if (which === 'all' || (await isHiddenFolderUsed(name, new Map(neighbours))))
+        generated.push({ name, path: folder, folder })
     }
   }
   return generated

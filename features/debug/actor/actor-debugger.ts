@@ -214,11 +214,7 @@ export class ActorDebugger implements DebugHooks {
  *
  * @param ready delays the call until the terminal is attached
  */
-function catchFailures(
-  { kind, call }: ExposedFunction,
-  ready: Promise<void> | undefined,
-  decide: Decide,
-): AnyFunction {
+function catchFailures({ kind, call }: ExposedFunction, ready: Promise<void> | undefined, decide: Decide): AnyFunction {
   if (kind === 'stream')
     return async function* (...args: unknown[]): AsyncGenerator<unknown, unknown> {
       await ready
