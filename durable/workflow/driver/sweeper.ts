@@ -12,9 +12,10 @@ import type { Drivers } from './drivers.ts'
 import { describeRun, type LocalCalls, refOf, type RunRef } from '../format/local-calls.ts'
 import type { Assignment } from '../format/operation-types.ts'
 import { assignmentOf } from '../row/recovery.ts'
-import { findRemovedWaits } from './removed-waits.ts'
+import { waitsInVain } from '../format/changes.ts'
 import type { FoundRun, RunFinder } from '../format/run-finder.ts'
 import { driverOf, type Run } from '../format/run.ts'
+import { fieldsOf } from '../format/show-run.ts'
 import type { RunHost } from '../row/workflow-row.ts'
 
 /** How often a replica of a workflow reads the heartbeats of the others. @limit Internal */
@@ -169,5 +170,19 @@ export class Sweeper {
     if (driver !== undefined && host.silenceOf(ref.kind, driver) >= DRIVER_SILENCE_MS)
       await this.takeOverIfLost(ref, assignmentOf(run, driver))
     else await calls.callOnce(ref, '$check')
+  }
+}
+
+/** Yields the runs that wait for a removed operation. Of each other shape it reads only one. @throws StoreFailed */
+async function* findRemovedWaits(finder: RunFinder, kind: Kind): AsyncGenerator<FoundRun, void> {
+  for (let group = 'shape'; ;) {
+    const where = { group: { gt: group, lt: 'shape!' } }
+    const [first] = await Array.fromAsync(
+      finder.find(kind, { where, orderBy: { group: 'asc', ticket: 'asc' }, limit: 1 }),
+    )
+    if (first === undefined) return
+    group = fieldsOf(first.run)['group'] as string
+    if (waitsInVain(kind.workflow!, first.run))
+      yield* finder.find(kind, { where: { group }, orderBy: { ticket: 'asc' } })
   }
 }
