@@ -27,7 +27,7 @@ import type { Worker } from '../queue/worker.ts'
 import { isDrivenBy, nurseryOf, type Run, type RunningRun, slotOf } from '../format/run.ts'
 import { placeOfFailure } from '../format/show-run.ts'
 import type { StepGroup } from '../replay/step-group.ts'
-import { type HeldStep, type RunnerHost, StepRunner } from './step-runner.ts'
+import { type DeferredStep, type RunnerHost, StepRunner } from './step-runner.ts'
 import type { StepAttempt } from '../replay/step.ts'
 import { isSuspect, type Suspects } from '../format/suspects.ts'
 import type { TestHooks } from './test-hooks.ts'
@@ -38,7 +38,7 @@ const MAX_DEFERRED_BYTES = 4 * 1024 * 1024
 /** Records of calls that one commit deletes. */
 const MAX_SPENT_RECORDS = 5_000
 /** A function that waits for this long outside its operations gets a warning. @limit Internal */
-const QUIET_CODE_MS = 10_000
+const STALLED_CODE_MS = 10_000
 const MAX_PROBLEM_LENGTH = 2_000
 /** Shared, because a stack for each would be much of a short run's cost. */
 const DRIVER_ENDED = new Cancelled('its workflow', 'the run has ended, or goes on elsewhere')
@@ -85,7 +85,7 @@ export class Driver implements Effects {
   /** Starts that the code has gone past. They commit before any other effect, so a crash loses nothing. */
   #deferred: StartOperation[] = []
   /** A step that the code has gone past, and its commit while that runs. Every other effect waits for it. */
-  #held: HeldStep | undefined
+  #held: DeferredStep | undefined
   #heldCommit: Promise<void> | undefined
   #effect: Promise<unknown> | undefined
   #hasPermit = false
@@ -95,10 +95,10 @@ export class Driver implements Effects {
   /** Set when the code does not fit the run, or has made a mistake. */
   #problem: string | undefined
   /** Set for a suspect. It lets the next one run. */
-  #endTurn: (() => void) | undefined
-  #hasWarned = false
+  #endSuspectTurn: (() => void) | undefined
+  #hasWarnedOfStuck = false
   /** Since when the code has had no effect under way, by `performance.now()`. */
-  #quietSince = Infinity
+  #effectEndedAt = Infinity
 
   constructor(context: DriverContext, ref: RunRef, run: Run, emissions: Emissions) {
     this.ref = ref
@@ -133,14 +133,14 @@ export class Driver implements Effects {
   async drive(): Promise<void> {
     const ended = new Promise((resolve) => this.#scope.onCancel(resolve))
     void this.#scope.run(async () => {
-      await this.#guard(async () => await this.#load())
+      await this.#runEffect(async () => await this.#load())
       this.#execute()
     })
     await ended
     await this.#effect
     // If this fails, the next driver runs the step again, as after a crash.
     await this.#commitHeld()?.catch(() => {})
-    this.#endTurn?.()
+    this.#endSuspectTurn?.()
     this.#releasePermit()
     this.#scope.close()
   }
@@ -168,9 +168,9 @@ export class Driver implements Effects {
   }
 
   /** A dropped function never releases a lock that it holds, so a later one can wait for ever. */
-  warnIfQuiet(): void {
-    if (performance.now() - this.#quietSince < QUIET_CODE_MS) return
-    this.#quietSince = Infinity
+  warnIfStalled(): void {
+    if (performance.now() - this.#effectEndedAt < STALLED_CODE_MS) return
+    this.#effectEndedAt = Infinity
     this.warn(
       'waits for something that is no operation, where no cancel reaches it: move that into a step. A limiter or lock that several runs share must be inside the step too',
     )
@@ -184,20 +184,20 @@ export class Driver implements Effects {
     if (isStored && this.#shown === shown) this.#shown = undefined
   }
 
-  async perform(operation: Operation, blocks: readonly string[]): Promise<OperationResult> {
-    return await this.#guard(async () => {
-      await this.#closeStrays(blocks)
+  async perform(operation: Operation, nurseries: readonly string[]): Promise<OperationResult> {
+    return await this.#runEffect(async () => {
+      await this.#closeRemovedNurseries(nurseries)
       if (this.#context.testHooks !== undefined) await this.#context.testHooks.beforeOperation(this.ref, operation)
-      if (operation.type === 'start' && (await this.#defer(operation))) return {}
-      const ending = await this.#complete(operation)
+      if (operation.type === 'start' && (await this.#deferStart(operation))) return {}
+      const result = await this.#complete(operation)
       if (operation.type !== 'nursery' && operation.type !== 'cancel') this.#replayInTest(operation.id)
-      return ending
+      return result
     })
   }
 
-  async runSteps(group: StepGroup, blocks: readonly string[]): Promise<void> {
-    await this.#guard(async () => {
-      await this.#closeStrays(blocks)
+  async runSteps(group: StepGroup, nurseries: readonly string[]): Promise<void> {
+    await this.#runEffect(async () => {
+      await this.#closeRemovedNurseries(nurseries)
       // A step's effects must follow the starts that the code has made before it.
       if (this.#deferred.length > 0) await this.#commitWhenAssigned([])
       this.#runner = new StepRunner(group, this.#runnerHost)
@@ -209,8 +209,8 @@ export class Driver implements Effects {
   async finish(finish: Finish): Promise<never> {
     const held = this.#scope.cancelled ? undefined : this.#held
     if (held !== undefined) this.#held = undefined
-    return await this.#guard(async () => {
-      await this.#closeStrays([])
+    return await this.#runEffect(async () => {
+      await this.#closeRemovedNurseries([])
       if (held === undefined) await this.#commitWhenAssigned([finish])
       else await this.#commit([held.operation, finish], held.spentRecords)
       return this.#stopAtEnd(finish.status)
@@ -218,9 +218,9 @@ export class Driver implements Effects {
   }
 
   async restart(args: Uint8Array): Promise<never> {
-    await this.#guard(async () => {
+    await this.#runEffect(async () => {
       const id = newId()
-      await this.#closeStrays([])
+      await this.#closeRemovedNurseries([])
       await this.#commitWhenAssigned([{ type: 'restart', id, args, read: this.#journal.describeRead() }])
       if (hasEnded(this.#run)) this.#stopAtEnd(this.#run.status)
       this.#fence = { ...this.#fence, id }
@@ -236,11 +236,11 @@ export class Driver implements Effects {
     this.#changed.notify()
     this.#runner?.abort()
     await this.#effect
-    return await this.#guard(async () => await this.#giveUp(problem))
+    return await this.#runEffect(async () => await this.#giveUp(problem))
   }
 
   async replay(): Promise<never> {
-    return await this.#guard(async () => this.#stop())
+    return await this.#runEffect(async () => this.#stop())
   }
 
   show(shown: Uint8Array | undefined): void {
@@ -278,7 +278,7 @@ export class Driver implements Effects {
       mayAttempt: (id) => worker.mayAttempt(this.ref.path, this.#run, id),
       spendToken: () => worker.spendToken(this.ref.path, this.#run),
       requeue: () => this.#requeue(),
-      hold: (step) => this.#hold(step),
+      deferStep: (step) => this.#deferStep(step),
       commit: (operations, spentRecords) => this.#commitSteps(operations, [...spentRecords]),
       wrapStep: testHooks?.wrapStep.bind(testHooks, this),
       hasOrderMark: () => this.#journal.hasOrderMark,
@@ -287,7 +287,7 @@ export class Driver implements Effects {
   }
 
   /** Runs an effect. If it fails, the driver ends, and the workflow's code hears nothing. */
-  async #guard<T>(work: () => Promise<T>): Promise<T> {
+  async #runEffect<T>(work: () => Promise<T>): Promise<T> {
     if (this.#scope.cancelled) return await never()
     const effect = (this.#commitHeld()?.then(work) ?? work())
       .catch(async (error: unknown) => {
@@ -300,29 +300,29 @@ export class Driver implements Effects {
         this.end()
       })
     this.#effect = effect
-    this.#quietSince = Infinity
+    this.#effectEndedAt = Infinity
     const value = await effect
-    if (this.#effect === effect) this.#quietSince = performance.now()
+    if (this.#effect === effect) this.#effectEndedAt = performance.now()
     return this.#scope.cancelled ? await never() : (value as T)
   }
 
   async #load(): Promise<void> {
     await this.#untilAssigned()
-    if (isSuspect(this.#run)) await this.#takeTurn()
+    if (isSuspect(this.#run)) await this.#takeSuspectTurn()
     await this.#catchUp()
   }
 
   /** Waits until no other suspect runs here, and stores that this one does. A cancelled run need not wait. */
-  async #takeTurn(): Promise<void> {
-    const line = new CancelScope(this.#scope)
-    void this.#changed.until(() => this.#run.cancel !== undefined).then(() => line.cancel())
+  async #takeSuspectTurn(): Promise<void> {
+    const wait = new CancelScope(this.#scope)
+    void this.#changed.until(() => this.#run.cancel !== undefined).then(() => wait.cancel())
     try {
-      this.#endTurn = await this.#context.suspects.takeTurn(this.#run, line)
+      this.#endSuspectTurn = await this.#context.suspects.takeTurn(this.#run, wait)
     } catch {
       // Only a cancel ends the wait: the driver's or the run's.
       this.#scope.throwIfCancelled()
     } finally {
-      line.close()
+      wait.close()
     }
     await this.#confirm()
   }
@@ -343,12 +343,12 @@ export class Driver implements Effects {
   }
 
   /** Keeps a step's success for a turn of the event loop, so that it can share a commit with the run's end. */
-  #hold(step: HeldStep): boolean {
+  #deferStep(step: DeferredStep): boolean {
     if (this.#run.nurseries.length > 0 || this.#scope.cancelled || step.spentRecords.length > MAX_SPENT_RECORDS)
       return false
     this.#held = step
     setImmediate(() => {
-      if (this.#held === step) void this.#guard(async () => {})
+      if (this.#held === step) void this.#runEffect(async () => {})
     })
     return true
   }
@@ -382,7 +382,7 @@ export class Driver implements Effects {
   }
 
   /** Keeps a child's start for the next commit. Returns false if the start may have to wait or to throw. */
-  async #defer(operation: StartOperation): Promise<boolean> {
+  async #deferStart(operation: StartOperation): Promise<boolean> {
     this.#context.checkServed(operation.workflow)
     const bytes = this.#deferred.reduce((sum, start) => sum + start.bytes, 0)
     if (this.#deferred.length >= MAX_DEFERRED_STARTS || bytes > MAX_DEFERRED_BYTES) await this.#commitWhenAssigned([])
@@ -398,9 +398,9 @@ export class Driver implements Effects {
   }
 
   /** Cancels and awaits the children of nurseries that the code is not in, as after it has been changed. */
-  async #closeStrays(blocks: readonly string[]): Promise<void> {
-    const strays = this.#run.nurseries.filter(({ id }) => !blocks.includes(id))
-    for (const { id } of strays.toReversed())
+  async #closeRemovedNurseries(nurseries: readonly string[]): Promise<void> {
+    const removed = this.#run.nurseries.filter(({ id }) => !nurseries.includes(id))
+    for (const { id } of removed.toReversed())
       await this.#complete({ type: 'join', id: joinId(id), scopes: [], nursery: id, hasFailed: true })
   }
 
@@ -412,19 +412,19 @@ export class Driver implements Effects {
     const isLeaving = this.isMisplaced || isDraining() || scope.cancelled
     const shown = this.#shown
     const advance = { operations, isBusy: this.#runner?.isBusy === true, isLeaving, spentRecords, shown }
-    const hasPassed = await calls.call(this.ref, '$advance', this.#fence, advance)
-    if (!hasPassed) this.#stop()
+    const isCommitted = await calls.call(this.ref, '$advance', this.#fence, advance)
+    if (!isCommitted) this.#stop()
     this.#deferred = []
     if (this.#shown === shown) this.#shown = undefined
     this.isMisplaced = false
     this.#fence = { id: this.#fence.id, progress: this.#fence.progress + 1 }
-    this.#endTurn?.()
+    this.#endSuspectTurn?.()
     if (this.#run.status === 'stuck') this.#warnOfStuck(this.#run.problem)
   }
 
   #warnOfStuck(problem: string): void {
-    if (!this.#hasWarned) areaLog('store').warn(`${describeRun(this.ref)} is stuck, because ${problem}`)
-    this.#hasWarned = true
+    if (!this.#hasWarnedOfStuck) areaLog('store').warn(`${describeRun(this.ref)} is stuck, because ${problem}`)
+    this.#hasWarnedOfStuck = true
   }
 
   async #catchUp(): Promise<void> {

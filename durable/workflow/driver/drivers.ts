@@ -63,7 +63,7 @@ export class Drivers {
   readonly #changed = new Condition()
   readonly #polls: BackgroundTask
   #isPolling = false
-  #leaving = 0
+  #handovers = 0
 
   constructor(options: DriversOptions) {
     const { runtime, calls, replica, now, heartbeat, workerOf } = options
@@ -110,7 +110,7 @@ export class Drivers {
 
   /** Resolves when every run here waits, has ended, or has been given up. */
   async untilIdle(): Promise<void> {
-    await this.#changed.until(() => this.#drivers.size === this.#idle.size && this.#leaving === 0)
+    await this.#changed.until(() => this.#drivers.size === this.#idle.size && this.#handovers === 0)
   }
 
   /** Gives up the runs of a workflow that are in a step. Returns their number. */
@@ -149,10 +149,10 @@ export class Drivers {
   useEmissions(path: string): readonly [Emissions, () => void] {
     const emissions = this.#emissions.get(path) ?? new Emissions()
     this.#emissions.set(path, emissions)
-    emissions.users += 1
+    emissions.references += 1
     const release = (): void => {
-      emissions.users -= 1
-      if (emissions.users === 0) this.#emissions.delete(path)
+      emissions.references -= 1
+      if (emissions.references === 0) this.#emissions.delete(path)
     }
     return [emissions, release]
   }
@@ -175,19 +175,19 @@ export class Drivers {
     await driver.drive()
     this.#drivers.delete(driver.ref.path)
     this.#idle.delete(driver)
-    this.#leaving += 1
+    this.#handovers += 1
     try {
-      if (driver.isAssigned) await this.#passOn(driver)
+      if (driver.isAssigned) await this.#handOver(driver)
     } catch (error) {
       // The run's timer checks it later.
       this.#log.note(`passing on the run ${JSON.stringify(driver.ref.path)}`, error)
     }
-    this.#leaving -= 1
+    this.#handovers -= 1
     this.#changed.notify()
   }
 
   /** Finds the next driver for a run whose own has ended here. After a crash it does not: that must count, because the run may have caused it. */
-  async #passOn({ ref, fence, hasFailed }: Driver): Promise<void> {
+  async #handOver({ ref, fence, hasFailed }: Driver): Promise<void> {
     const { calls, runtime } = this.#options
     const { reason } = runtime.scope
     if (reason === undefined && !hasFailed) await calls.call(ref, '$check')
@@ -211,7 +211,7 @@ export class Drivers {
   async #checkStep(driver: Driver): Promise<void> {
     const { attempt, ref } = driver
     const { calls } = this.#options
-    if (attempt === undefined) return driver.warnIfQuiet()
+    if (attempt === undefined) return driver.warnIfStalled()
     const run = await calls.load(ref.path)
     if (driver.attempt !== attempt) return
     driver.interrupt(run)

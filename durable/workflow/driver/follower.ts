@@ -49,7 +49,7 @@ export class Follower {
     let position = emissions.start
     const stop = watches.listen(ref.path, {
       onRow: (row) => {
-        this.#take(row)
+        this.#onRow(row)
         changed.notify()
       },
       onEnd: (why) => {
@@ -57,12 +57,12 @@ export class Follower {
         changed.notify()
       },
     })
-    const hasNews = (): boolean =>
+    const canProceed = (): boolean =>
       this.#end !== undefined ||
       (this.#run !== undefined && (position < emissions.end || hasEnded(this.#run) || this.#isElsewhere()))
     try {
       for (;;) {
-        await untilCancelled(scope, changed.until(hasNews))
+        await untilCancelled(scope, changed.until(canProceed))
         if (this.#end) return yield this.#end
         const next = this.#run && emissions.next(position)
         position = next?.[1] ?? emissions.end
@@ -80,7 +80,7 @@ export class Follower {
     }
   }
 
-  #take({ state }: Row): void {
+  #onRow({ state }: Row): void {
     const { ref, user } = this.#options
     const run = decodeRun(state === undefined ? undefined : toBytes(state))
     const refusal = user === undefined ? undefined : refuseUser({ ...ref, name: FOLLOW, user }, () => showRun(run))

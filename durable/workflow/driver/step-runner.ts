@@ -7,7 +7,7 @@ import { type OperationEntry, withExtras } from '../format/journal.ts'
 import type { StepOperation, StepResult } from '../format/operation-types.ts'
 import { mayBegin } from '../row/operations.ts'
 import { type Run, waitsOf } from '../format/run.ts'
-import { hasFailed, type Member, type StepGroup } from '../replay/step-group.ts'
+import { hasFailed, type GroupStep, type StepGroup } from '../replay/step-group.ts'
 import { StepAttempt, type StepCode, type StepContext } from '../replay/step.ts'
 
 /** The steps of one run that run at once. The others wait for their turn. @limit Workflows */
@@ -17,9 +17,9 @@ const MAX_OPEN_STEPS = 500
 /** A commit ends with the result that passes this size. */
 const MAX_COMMIT_BYTES = 4 * 1024 * 1024
 /** A larger result is committed at once, because a held one may be decoded twice. */
-const MAX_HELD_BYTES = 1_000
+const MAX_DEFERRED_RESULT_BYTES = 1_000
 
-export interface HeldStep {
+export interface DeferredStep {
   readonly operation: StepOperation
   readonly spentRecords: readonly string[]
 }
@@ -38,7 +38,7 @@ export interface RunnerHost extends Omit<StepContext, 'run' | 'group'> {
   readonly spendToken: () => void
   readonly requeue: () => Promise<void>
   /** Returns true if the driver will commit a step's success, and the code may go on meanwhile. */
-  readonly hold: (step: HeldStep) => boolean
+  readonly deferStep: (step: DeferredStep) => boolean
   /** Commits, and reads what is new in the journal. @param spentRecords those of the calls of steps that have succeeded */
   readonly commit: (operations: readonly StepOperation[], spentRecords: readonly string[]) => Promise<void>
   /** Set in a test mesh. */
@@ -48,8 +48,8 @@ export interface RunnerHost extends Omit<StepContext, 'run' | 'group'> {
 }
 
 /** What to commit for a step. Without a result, the row refuses it, or makes the run wait for its retry. */
-interface Report {
-  readonly member: Member
+interface StepUpdate {
+  readonly step: GroupStep
   readonly result?: StepResult
   readonly spentRecords?: readonly string[]
 }
@@ -59,14 +59,14 @@ export class StepRunner {
   readonly attempts = new Set<StepAttempt>()
   readonly #group: StepGroup
   readonly #host: RunnerHost
-  /** The number of members that it has looked at. */
-  #taken = 0
+  /** The number of steps that it has looked at. */
+  #seen = 0
   /** Those of them that need an attempt, now or later. */
-  #waiting: Member[] = []
-  readonly #reports: Report[] = []
+  #waiting: GroupStep[] = []
+  readonly #updates: StepUpdate[] = []
   /** Set if the run must go back to its queue, once the running attempts have ended. */
-  #isLimited = false
-  #hasHeld = false
+  #mustRequeue = false
+  #hasDeferred = false
   #fault: { readonly error: unknown } | undefined
 
   constructor(group: StepGroup, host: RunnerHost) {
@@ -76,7 +76,7 @@ export class StepRunner {
 
   /** Whether the run must stay here, because an attempt is running or has not been committed. */
   get isBusy(): boolean {
-    return this.attempts.size + this.#reports.length > 0
+    return this.attempts.size + this.#updates.length > 0
   }
 
   /** Settles only when no attempt is running. */
@@ -84,11 +84,11 @@ export class StepRunner {
     try {
       while (this.isBusy || this.#wantsAttempts()) {
         if (this.#wantsAttempts()) await this.#beginAttempts()
-        if (this.#reports.length === 0 && this.attempts.size > 0) await this.#untilNews()
+        if (this.#updates.length === 0 && this.attempts.size > 0) await this.#untilProgress()
         if (this.#fault !== undefined) throw this.#fault.error
-        if (this.#reports.length > 0) await this.#commitReports()
+        if (this.#updates.length > 0) await this.#commitUpdates()
         // A step that joins now must wait for the commit of a held one, and so gets another runner.
-        if (this.#hasHeld) return
+        if (this.#hasDeferred) return
       }
     } catch (error) {
       this.abort()
@@ -105,54 +105,54 @@ export class StepRunner {
   #wantsAttempts(): boolean {
     const { scope, isDraining } = this.#host
     if (scope.cancelled || this.#group.isAbandoned) return false
-    if ((isDraining() || this.#isLimited) && this.isBusy) return false
-    return this.#waiting.length > 0 || this.#taken < this.#group.members.length
+    if ((isDraining() || this.#mustRequeue) && this.isBusy) return false
+    return this.#waiting.length > 0 || this.#seen < this.#group.steps.length
   }
 
   /** Begins the attempts that are due. If nothing is left to do now, the run waits for the first retry. */
   async #beginAttempts(): Promise<void> {
     const host = this.#host
     await host.untilAssigned()
-    this.#isLimited = false
+    this.#mustRequeue = false
     // An attempt may block the event loop, so each one needs the check.
-    for (const member of this.#takeDue()) {
+    for (const step of this.#takeDue()) {
       while (!host.isConfirmed()) await host.confirm()
       if (this.#group.isAbandoned || host.scope.cancelled) return
-      this.#begin(member)
+      this.#begin(step)
     }
     if (this.isBusy || this.#waiting.length === 0) return
-    if (this.#isLimited) await host.requeue()
-    else this.#reports.push({ member: this.#waiting.shift()! })
+    if (this.#mustRequeue) await host.requeue()
+    else this.#updates.push({ step: this.#waiting.shift()! })
   }
 
-  #begin(member: Member): void {
+  #begin(step: GroupStep): void {
     const host = this.#host
-    if (!mayBegin(host.run(), member.operation)) this.#reports.push({ member })
-    else if (host.mayAttempt(member.operation.id)) {
-      void this.#attempt(member)
+    if (!mayBegin(host.run(), step.operation)) this.#updates.push({ step })
+    else if (host.mayAttempt(step.operation.id)) {
+      void this.#attempt(step)
       host.spendToken()
     } else {
-      this.#isLimited = true
-      this.#waiting.push(member)
+      this.#mustRequeue = true
+      this.#waiting.push(step)
     }
   }
 
   /** Removes the steps that can begin or must be refused, and leaves the others in the order of their retries. */
-  #takeDue(): Member[] {
-    const { members } = this.#group
-    const busy = this.attempts.size + this.#reports.length
-    while (this.#taken < members.length && busy + this.#waiting.length < MAX_OPEN_STEPS) {
-      const member = members[this.#taken++]!
-      if (member.ending === undefined) this.#waiting.push(member)
+  #takeDue(): GroupStep[] {
+    const { steps } = this.#group
+    const busy = this.attempts.size + this.#updates.length
+    while (this.#seen < steps.length && busy + this.#waiting.length < MAX_OPEN_STEPS) {
+      const step = steps[this.#seen++]!
+      if (step.result === undefined) this.#waiting.push(step)
     }
     const delayOf = this.#delays()
     this.#waiting = this.#waiting.toSorted((a, b) => delayOf(a) - delayOf(b))
-    const due = this.#waiting.filter((member) => delayOf(member) === 0).length
+    const due = this.#waiting.filter((step) => delayOf(step) === 0).length
     return this.#waiting.splice(0, Math.min(due, MAX_STEPS_AT_ONCE - busy))
   }
 
   /** Returns a function that gives the milliseconds until a step's next attempt. */
-  #delays(): (member: Member) => number {
+  #delays(): (step: GroupStep) => number {
     const run = this.#host.run()
     const now = this.#host.now()
     const times = new Map(waitsOf(run).map(({ type, id, until }) => [id, type === 'step' ? until : now]))
@@ -162,9 +162,9 @@ export class StepRunner {
     }
   }
 
-  async #attempt(member: Member): Promise<void> {
-    const { operation } = member
-    const code = this.#host.wrapStep?.(operation, member.code) ?? member.code
+  async #attempt(step: GroupStep): Promise<void> {
+    const { operation } = step
+    const code = this.#host.wrapStep?.(operation, step.code) ?? step.code
     const attempt = new StepAttempt(operation, code, { ...this.#host, run: this.#host.run(), group: this.#group })
     this.attempts.add(attempt)
     try {
@@ -172,7 +172,7 @@ export class StepRunner {
       // An operator can still retry a step that has failed.
       const hasSucceeded = result !== undefined && 'entry' in result && !result.hasFailed
       if (result !== undefined)
-        this.#reports.push({ member, result, spentRecords: hasSucceeded ? attempt.calls.records : [] })
+        this.#updates.push({ step, result, spentRecords: hasSucceeded ? attempt.calls.records : [] })
     } catch (error) {
       this.#fault = { error }
     }
@@ -181,62 +181,62 @@ export class StepRunner {
   }
 
   /** Waits until an attempt has ended, or another can begin. */
-  async #untilNews(): Promise<void> {
-    const { changed, members } = this.#group
+  async #untilProgress(): Promise<void> {
+    const { changed, steps } = this.#group
     const running = this.attempts.size
     const hasRoom = (): boolean => running < MAX_STEPS_AT_ONCE && this.#wantsAttempts()
-    const hasJoiner = (): boolean => this.#taken < members.length && running + this.#waiting.length < MAX_OPEN_STEPS
-    const news = changed.until(() => this.attempts.size !== running || (hasJoiner() && hasRoom()))
+    const hasNewStep = (): boolean => this.#seen < steps.length && running + this.#waiting.length < MAX_OPEN_STEPS
+    const progress = changed.until(() => this.attempts.size !== running || (hasNewStep() && hasRoom()))
     const [next] = this.#waiting
-    if (next === undefined || !hasRoom()) return await news
-    await waitAtMost(Math.min(MAX_TIMEOUT_MS, this.#delays()(next)), news, { timer: startTimer })
+    if (next === undefined || !hasRoom()) return await progress
+    await waitAtMost(Math.min(MAX_TIMEOUT_MS, this.#delays()(next)), progress, { timer: startTimer })
   }
 
-  async #commitReports(): Promise<void> {
-    const reports = this.#reports.splice(0, countForCommit(this.#reports))
-    const isInGroup = this.#group.members.length > 1
-    const operations: StepOperation[] = reports.map(({ member, result }) => ({
-      ...member.operation,
+  async #commitUpdates(): Promise<void> {
+    const updates = this.#updates.splice(0, countForCommit(this.#updates))
+    const isInGroup = this.#group.steps.length > 1
+    const operations: StepOperation[] = updates.map(({ step, result }) => ({
+      ...step.operation,
       result,
       isInGroup,
     }))
     if (!this.#host.hasOrderMark()) {
-      if (this.#needsOrderMark(reports)) operations[0] = { ...operations[0]!, addsOrderMark: true }
-      else if (!isInGroup && !this.#group.followsBranches && this.#hold(reports[0]!, operations[0]!)) return
+      if (this.#needsOrderMark(updates)) operations[0] = { ...operations[0]!, addsOrderMark: true }
+      else if (!isInGroup && !this.#group.followsBranches && this.#deferStep(updates[0]!, operations[0]!)) return
     }
     await this.#host.commit(
       operations,
-      reports.flatMap(({ spentRecords = [] }) => spentRecords),
+      updates.flatMap(({ spentRecords = [] }) => spentRecords),
     )
-    for (const { member } of reports) {
-      member.ending = this.#host.takeEntry(member.operation.id)
-      if (member.ending === undefined) this.#waiting.push(member)
+    for (const { step } of updates) {
+      step.result = this.#host.takeEntry(step.operation.id)
+      if (step.result === undefined) this.#waiting.push(step)
     }
   }
 
   /** Whether release 0.6.0 would go on differently after this group. */
-  #needsOrderMark(reports: readonly Report[]): boolean {
-    const { members, isRace, holdsShield } = this.#group
-    const isFailure = ({ member, result }: Report): boolean =>
-      result === undefined ? !mayBegin(this.#host.run(), member.operation) : 'entry' in result && result.hasFailed
-    return holdsShield || (members.length > 1 && (isRace || reports.some(isFailure) || members.some(hasFailed)))
+  #needsOrderMark(updates: readonly StepUpdate[]): boolean {
+    const { steps, isRace, holdsShield } = this.#group
+    const isFailure = ({ step, result }: StepUpdate): boolean =>
+      result === undefined ? !mayBegin(this.#host.run(), step.operation) : 'entry' in result && result.hasFailed
+    return holdsShield || (steps.length > 1 && (isRace || updates.some(isFailure) || steps.some(hasFailed)))
   }
 
   /** Gives the code a success before its commit, decoded as in a replay. Returns false if it must be committed first. */
-  #hold({ member, result, spentRecords = [] }: Report, operation: StepOperation): boolean {
+  #deferStep({ step, result, spentRecords = [] }: StepUpdate, operation: StepOperation): boolean {
     if (result === undefined || !('entry' in result) || result.hasFailed) return false
-    if (result.entry.length > MAX_HELD_BYTES || !this.#host.hold({ operation, spentRecords })) return false
-    member.ending = withExtras(decode(result.entry) as OperationEntry)
-    this.#hasHeld = true
+    if (result.entry.length > MAX_DEFERRED_RESULT_BYTES || !this.#host.deferStep({ operation, spentRecords })) return false
+    step.result = withExtras(decode(result.entry) as OperationEntry)
+    this.#hasDeferred = true
     return true
   }
 }
 
-function countForCommit(reports: readonly Report[]): number {
+function countForCommit(updates: readonly StepUpdate[]): number {
   let bytes = 0
-  for (const [at, { result }] of reports.entries()) {
+  for (const [at, { result }] of updates.entries()) {
     if (result !== undefined && 'entry' in result) bytes += result.entry.length
     if (bytes > MAX_COMMIT_BYTES) return at + 1
   }
-  return reports.length
+  return updates.length
 }

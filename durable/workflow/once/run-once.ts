@@ -38,7 +38,7 @@ export interface OnceOutcome {
   readonly transactionId: string
 }
 
-type Act = (act: 'claim' | 'store' | 'release', ...result: Uint8Array[]) => Promise<string>
+type OnceSql = (action: 'claim' | 'store' | 'release', ...result: Uint8Array[]) => Promise<string>
 
 /**
  * Returns undefined, and runs nothing, while another transaction is still open.
@@ -52,9 +52,9 @@ export async function runOnce(
   earlier: string | undefined,
 ): Promise<OnceOutcome | undefined> {
   const run = sqlRunnerOf(transaction)
-  const { act, transactionId } = await bindActs(attempt, run)
+  const { onceSql, transactionId } = await bindOnceSql(attempt, run)
   if (earlier !== undefined && earlier !== transactionId && (await isOpen(run, earlier))) return undefined
-  const [verdict, base64] = (await act('claim')).split(' ')
+  const [verdict, base64] = (await onceSql('claim')).split(' ')
   const bytes = base64 ? Buffer.from(base64, 'base64') : undefined
   if (verdict === 'found')
     return { value: valueOf(attempt, storedResult(attempt, bytes)), wasStored: true, transactionId }
@@ -63,11 +63,11 @@ export async function runOnce(
   try {
     await checkStillAssigned(attempt, bytes)
     const result = encodeResult(attempt, await fn())
-    await act('store', result)
+    await onceSql('store', result)
     await run(`release ${SAVEPOINT}`)
     return { value: valueOf(attempt, result), wasStored: false, transactionId }
   } catch (error) {
-    await undo(run, act)
+    await undo(run, onceSql)
     throw error
   }
 }
@@ -83,13 +83,13 @@ async function isOpen(run: RunSql, transactionId: string): Promise<boolean> {
   return status === 'in progress'
 }
 
-async function bindActs({ scope, path, id }: OnceAttempt, run: RunSql): Promise<{ act: Act; transactionId: string }> {
+async function bindOnceSql({ scope, path, id }: OnceAttempt, run: RunSql): Promise<{ onceSql: OnceSql; transactionId: string }> {
   scope.throwIfCancelled()
   const { store, schema } = hostOf(scope)
   const once = await bindFunction(run, placeOf(store, schema), 'once')
-  const act: Act = async (name, ...args) =>
+  const onceSql: OnceSql = async (name, ...args) =>
     await once(name, path, id, toBytes(packCall({ name: '$page', args, version: 0 })))
-  return { act, transactionId: once.transactionId }
+  return { onceSql, transactionId: once.transactionId }
 }
 
 /**
@@ -100,15 +100,15 @@ async function bindActs({ scope, path, id }: OnceAttempt, run: RunSql): Promise<
 async function checkStillAssigned({ scope, path, run }: OnceAttempt, state: Uint8Array | undefined): Promise<void> {
   const stored = state === undefined ? await hostOf(scope).calls.load(path) : decodeRun(state)
   scope.throwIfCancelled()
-  if (stored.id !== run.id || stored.wokenAt !== run.wokenAt || !isDrivenBy(stored, driverOf(run)!)) throw overtaken()
+  if (stored.id !== run.id || stored.wokenAt !== run.wokenAt || !isDrivenBy(stored, driverOf(run)!)) throw supersededError()
 }
 
 /** Takes back the function's writes and the claim, in case the caller catches the error and commits. */
-async function undo(run: RunSql, act: Act): Promise<void> {
+async function undo(run: RunSql, onceSql: OnceSql): Promise<void> {
   try {
     await run(`rollback to ${SAVEPOINT}`)
     await run(`release ${SAVEPOINT}`)
-    await act('release')
+    await onceSql('release')
   } catch (error) {
     // The transaction has ended or cannot commit, and the first error says why.
     areaLog('store').debug(`once could not roll back: ${describeError(error)}`)
@@ -121,7 +121,7 @@ function encodeResult({ name }: OnceAttempt, value: unknown): Uint8Array {
 
 /** @param page undefined if it was deleted just after the claim had met it */
 function storedResult({ name }: OnceAttempt, page: Uint8Array | undefined): Uint8Array {
-  if (page === undefined) throw overtaken()
+  if (page === undefined) throw supersededError()
   const [result] = unpackCall(fromBytes(page)).args
   if (result !== undefined) return result as Uint8Array
   throw new InvalidArgument(
@@ -139,6 +139,6 @@ function hostOf(scope: CancelScope): OnceHost {
   return onceHost.of(scope.run(currentRuntime))!
 }
 
-function overtaken(): Cancelled {
+function supersededError(): Cancelled {
   return new Cancelled('its workflow', 'the run has gone on without this attempt')
 }

@@ -3,7 +3,7 @@ import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
 
 export interface Surroundings {
   /** The open nurseries. */
-  readonly blocks: readonly string[]
+  readonly nurseries: readonly string[]
   /** The scopes since the innermost shield, whose cancels reach an operation. */
   readonly scopes: readonly string[]
 }

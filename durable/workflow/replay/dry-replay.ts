@@ -38,12 +38,12 @@ export async function dryReplay(
       return await fits()
     },
     // The wait that replaces a removed one may come after added steps.
-    async runSteps({ members }) {
+    async runSteps({ steps }) {
       const { added } = kind.workflow!
-      const areAdded = members.every(({ operation }) => numberOf(operation.id) === 1 && added.has(nameOf(operation.id)))
+      const areAdded = steps.every(({ operation }) => numberOf(operation.id) === 1 && added.has(nameOf(operation.id)))
       if (!areAdded || !waitsInVain(kind.workflow!, run)) return await fits()
       isGuessing = true
-      for (const member of members) member.ending ??= { value: ownCopyOf(added.get(nameOf(member.operation.id))) }
+      for (const step of steps) step.result ??= { value: ownCopyOf(added.get(nameOf(step.operation.id))) }
     },
     finish: fits,
     restart: fits,

@@ -9,7 +9,7 @@ export interface Observer {
   /** Runs first in `flow.step`. It may throw there, or return the step's promise. */
   readonly replaceStep?: ((name: string) => Promise<never> | undefined) | undefined
   recordAsked(operation: Operation): void
-  recordAnswered(operation: Operation, ending: OperationResult): void
+  recordAnswered(operation: Operation, result: OperationResult): void
   recordTimeRead(time: number): void
   /** The block of a nursery has returned or thrown. */
   recordBlockEnded(outcome: Outcome): void
@@ -22,10 +22,10 @@ export interface Observer {
  */
 export interface Effects {
   readonly observer?: Observer
-  /** @param blocks the nurseries that the code is in. Any other is cancelled and awaited first. */
-  perform(operation: Operation, blocks: readonly string[]): Promise<OperationResult>
-  /** Gives each member an ending, unless the group is abandoned. */
-  runSteps(group: StepGroup, blocks: readonly string[]): Promise<void>
+  /** @param nurseries the nurseries that the code is in. Any other is cancelled and awaited first. */
+  perform(operation: Operation, nurseries: readonly string[]): Promise<OperationResult>
+  /** Gives each step an result, unless the group is abandoned. */
+  runSteps(group: StepGroup, nurseries: readonly string[]): Promise<void>
   finish(finish: Finish): Promise<never>
   /** @param args encoded */
   restart(args: Uint8Array): Promise<never>
@@ -44,7 +44,7 @@ export function never(): Promise<never> {
 }
 
 /** @throws the operation's error */
-export function valueOf(ending: OperationResult): unknown {
-  if ('error' in ending) throw ending.error
-  return ending.value
+export function valueOf(result: OperationResult): unknown {
+  if ('error' in result) throw result.error
+  return result.value
 }

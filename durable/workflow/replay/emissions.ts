@@ -14,7 +14,7 @@ export type EncodedEmitted = Omit<Emitted, 'value'> & { readonly value: Uint8Arr
 export class Emissions {
   readonly changed = new Condition()
   /** The run's driver and its followers. */
-  users = 0
+  references = 0
   followers = 0
   readonly #values = new Map<number, EncodedEmitted>()
   #first = 0

@@ -30,7 +30,7 @@ import { Sequencer } from './sequencer.ts'
 import { checkWhole, toSend } from '../format/to-send.ts'
 import { readStep } from './step.ts'
 
-const WHOLE_RUN: Surroundings = { blocks: [], scopes: [RUN_SCOPE] }
+const WHOLE_RUN: Surroundings = { nurseries: [], scopes: [RUN_SCOPE] }
 
 type Block = (nursery: FlowNursery) => unknown
 
@@ -117,14 +117,14 @@ export class Execution {
       scopes: around.scopes,
       keyId: undone === undefined ? id : `${id}~${undone}`,
     } as const
-    let ending = await this.#sequencer.step(operation, code, around)
-    for (let retries = 1; ending.isRetried === true; retries++) {
-      const held = this.#sequencer.holdRetry(ending.id!)
+    let result = await this.#sequencer.step(operation, code, around)
+    for (let retries = 1; result.isRetried === true; retries++) {
+      const held = this.#sequencer.holdRetry(result.id!)
       if (held !== undefined) await held
-      ending = await this.#sequencer.step({ ...operation, id: retriedId(id, retries) }, code, around)
+      result = await this.#sequencer.step({ ...operation, id: retriedId(id, retries) }, code, around)
     }
-    if (ending.place !== undefined) this.#places.note(ending.error, ending.place)
-    return valueOf(ending)
+    if (result.place !== undefined) this.#places.note(result.error, result.place)
+    return valueOf(result)
   }
 
   async #sleep(name: string, given: unknown): Promise<void> {
@@ -136,7 +136,7 @@ export class Execution {
       )
     const around = this.#around()
     valueOf(
-      await this.#sequencer.alone({ type: 'sleep', id: this.#names.nextId(name), scopes: around.scopes, when }, around),
+      await this.#sequencer.runExclusive({ type: 'sleep', id: this.#names.nextId(name), scopes: around.scopes, when }, around),
     )
   }
 
@@ -157,14 +157,14 @@ export class Execution {
       ...limits,
       ...choice,
     } as const
-    const ending = await this.#sequencer.alone(operation, around)
-    if (ending.signal !== undefined && !accepted.has(ending.signal))
+    const result = await this.#sequencer.runExclusive(operation, around)
+    if (result.signal !== undefined && !accepted.has(result.signal))
       return await this.#sequencer.replayMismatch(
-        `'${operation.id}' has received '${ending.signal}': keep that in its list`,
+        `'${operation.id}' has received '${result.signal}': keep that in its list`,
       )
-    const value = valueOf(ending)
-    return Array.isArray(given) && ending.isAdded !== true
-      ? { name: accepted.get(ending.signal ?? names[0]!), value }
+    const value = valueOf(result)
+    return Array.isArray(given) && result.isAdded !== true
+      ? { name: accepted.get(result.signal ?? names[0]!), value }
       : value
   }
 
@@ -176,10 +176,10 @@ export class Execution {
     const around = this.#around()
     const { scopes } = around
     const id = this.#names.nextId(name)
-    const opened = await sequencer.alone({ type: 'nursery', id, scopes, ...settings }, around)
+    const opened = await sequencer.runExclusive({ type: 'nursery', id, scopes, ...settings }, around)
     if ('error' in opened || opened.isAdded === true) return opened
 
-    const inside = { blocks: [...around.blocks, id], scopes: [...scopes, id] }
+    const inside = { nurseries: [...around.nurseries, id], scopes: [...scopes, id] }
     const block = new NurseryBlock({ workflow: this.#kind.name, key: this.#key, id, scopes: inside.scopes }, settings, {
       sequencer,
       around: () => this.#around(),
@@ -188,29 +188,29 @@ export class Execution {
       hasEnded: (operation) => this.#replay.hasEnded(operation),
       undone: this.#journal.undone,
     })
-    sequencer.blocks = inside.blocks
+    sequencer.nurseries = inside.nurseries
     // Branches can outlast a block that throws, so they need its scope until the join.
     const joined = await this.#branches.run(inside, async () => {
       const runBody = async (): Promise<unknown> => await body(handleOf(block))
       const outcome = await outcomeOf(runBody())
       this.#effects.observer?.recordBlockEnded(outcome)
-      await sequencer.untilQuiet()
+      await sequencer.untilOperationsEnded()
       const hasFailed = block.close(outcome)
-      return await sequencer.alone({ type: 'join', id: joinId(id), scopes, nursery: id, hasFailed }, inside)
+      return await sequencer.runExclusive({ type: 'join', id: joinId(id), scopes, nursery: id, hasFailed }, inside)
     })
-    sequencer.blocks = around.blocks
+    sequencer.nurseries = around.nurseries
     return { value: block.conclude(joined, this.#journal.takeChildren(id)) }
   }
 
   async #call(...[name, workflow, ...args]: Parameters<FlowNursery['start']>): Promise<unknown> {
-    const ending = await this.#nursery(name, (nursery) => nursery.start(name, workflow, ...args), {})
-    return ending.isAdded === true ? ending.value : (valueOf(ending) as Record<string, unknown>)[name]
+    const result = await this.#nursery(name, (nursery) => nursery.start(name, workflow, ...args), {})
+    return result.isAdded === true ? result.value : (valueOf(result) as Record<string, unknown>)[name]
   }
 
   async #shield(body: () => unknown): Promise<unknown> {
     checkBody('flow.shield', body)
     const around = this.#around()
-    return await this.#sequencer.shield(() => this.#branches.run({ blocks: around.blocks, scopes: [] }, body), around)
+    return await this.#sequencer.shield(() => this.#branches.run({ nurseries: around.nurseries, scopes: [] }, body), around)
   }
 
   /** The restart itself follows when the function has returned, so its `finally` blocks run. */

@@ -1,4 +1,4 @@
-interface Held {
+interface HeldShield {
   /** How many joins are known to be around it. */
   readonly depth: number
   /** How many more waves it waits for, if the other branches are still awaited. */
@@ -8,7 +8,7 @@ interface Held {
 
 /** The shields that wait for the steps of other branches. */
 export class HeldShields {
-  readonly #held = new Set<Held>()
+  readonly #held = new Set<HeldShield>()
 
   get size(): number {
     return this.#held.size
@@ -25,7 +25,7 @@ export class HeldShields {
   }
 
   countWave(): void {
-    for (const one of this.#held) one.waves -= 1
+    for (const shield of this.#held) shield.waves -= 1
   }
 
   /** Releases those that have waited for their waves. Returns whether there were any. */
@@ -35,10 +35,10 @@ export class HeldShields {
     return this.#held.size < size
   }
 
-  #release(isDue: (one: Held) => boolean): void {
-    for (const one of this.#held.values().filter(isDue)) {
-      this.#held.delete(one)
-      one.release()
+  #release(isDue: (shield: HeldShield) => boolean): void {
+    for (const shield of this.#held.values().filter(isDue)) {
+      this.#held.delete(shield)
+      shield.release()
     }
   }
 }

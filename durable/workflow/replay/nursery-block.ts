@@ -19,7 +19,7 @@ import { checkWhole, toSend } from '../format/to-send.ts'
 const MAX_NURSERY_ERRORS = 100
 const NAMED_FAILURES = 5
 
-interface Place {
+interface NurseryRef {
   readonly workflow: string
   readonly key: string
   readonly id: string
@@ -41,7 +41,7 @@ interface BlockHost {
 }
 
 export class NurseryBlock {
-  readonly #place: Place
+  readonly #ref: NurseryRef
   readonly #settings: NurserySettings
   readonly #host: BlockHost
   /** In the order of the starts. A child has an outcome here only if `changes` has added it. */
@@ -53,21 +53,21 @@ export class NurseryBlock {
   #isClosed = false
   /** The children that `changes` has added, the calls of `next`, and the children that those have given. */
   #added = 0
-  #nexts = 0
-  #given = 0
+  #nextCalls = 0
+  #returnedByNext = 0
 
-  constructor(place: Place, settings: NurserySettings, host: BlockHost) {
-    this.#place = place
+  constructor(ref: NurseryRef, settings: NurserySettings, host: BlockHost) {
+    this.#ref = ref
     this.#settings = settings
     this.#host = host
   }
 
   async start(name: string, workflow: unknown, ...args: unknown[]): Promise<void> {
     try {
-      const ending = await this.#host.sequencer.queued(this.#describe(name, workflow, args), this.#host.around())
-      if ('error' in ending) throw ending.error
-      if (ending.isAdded !== true) return
-      this.#children.set(name, { value: ending.value })
+      const result = await this.#host.sequencer.runInOrder(this.#prepareStart(name, workflow, args), this.#host.around())
+      if ('error' in result) throw result.error
+      if (result.isAdded !== true) return
+      this.#children.set(name, { value: result.value })
       this.#added += 1
     } catch (error) {
       // The code need not await a start, and the nursery must not pass for complete without that child.
@@ -77,13 +77,13 @@ export class NurseryBlock {
   }
 
   async next(): Promise<({ name: string } & Outcome) | undefined> {
-    if (this.#isClosed || this.#given + this.#added >= this.#children.size) return undefined
+    if (this.#isClosed || this.#returnedByNext + this.#added >= this.#children.size) return undefined
     const { sequencer, ended } = this.#host
-    const { id: nursery } = this.#place
+    const { id: nursery } = this.#ref
     const around = this.#host.around()
-    const id = nextId(nursery, ++this.#nexts)
-    valueOf(await sequencer.alone({ type: 'next', id, scopes: around.scopes, nursery, ended: this.#given + 1 }, around))
-    const entry = ended()[this.#given++]
+    const id = nextId(nursery, ++this.#nextCalls)
+    valueOf(await sequencer.runExclusive({ type: 'next', id, scopes: around.scopes, nursery, ended: this.#returnedByNext + 1 }, around))
+    const entry = ended()[this.#returnedByNext++]
     // A cancel has kept the others from starting.
     if (entry === undefined) return undefined
     const outcome = this.#outcomeOf(entry)
@@ -93,9 +93,9 @@ export class NurseryBlock {
   cancel(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    const { id: nursery } = this.#place
+    const { id: nursery } = this.#ref
     // It cannot fail, and later operations wait for it.
-    void this.#host.sequencer.queued(
+    void this.#host.sequencer.runInOrder(
       { type: 'cancel', id: cancelId(nursery), scopes: [], nursery },
       this.#host.around(),
     )
@@ -154,11 +154,11 @@ export class NurseryBlock {
   }
 
   get #name(): string {
-    return baseNameOf(this.#place.id)
+    return baseNameOf(this.#ref.id)
   }
 
-  #describe(name: string, workflow: unknown, args: readonly unknown[]): StartOperation {
-    const { id: nursery, scopes } = this.#place
+  #prepareStart(name: string, workflow: unknown, args: readonly unknown[]): StartOperation {
+    const { id: nursery, scopes } = this.#ref
     checkName(name, "a child's name")
     const kind = (workflow as { [KIND]?: Kind } | undefined)?.[KIND]
     if (kind?.workflow === undefined || 'key' in (workflow as object))
@@ -172,7 +172,7 @@ export class NurseryBlock {
     const stored = this.#host.storedName(name)
     if (stored !== name) this.#newNames.set(stored, name)
     const id = startId(nursery, stored)
-    checkChildKey(kind.name, treePrefix(this.#place.workflow, this.#place.key) + id)
+    checkChildKey(kind.name, treePrefix(this.#ref.workflow, this.#ref.key) + id)
     const what = `the arguments of the child '${name}'`
     // Earlier releases have started children with any arguments.
     if (!this.#host.hasEnded(id)) checkWhole(args, what)

@@ -16,32 +16,32 @@ export interface Replaced {
 
 export class Replacements {
   readonly #definition: Definition
-  /** The places of the stored operations, by id. */
-  readonly #places: ReadonlyMap<string, number>
+  /** The positions of the stored operations, by id. */
+  readonly #positions: ReadonlyMap<string, number>
   /** The removed operations with effects, by type and number. */
-  readonly #removed = new Map<string, { id: string; place: number; isFinished: boolean }>()
-  /** The place of the last operation that the code has gone past. */
+  readonly #removed = new Map<string, { id: string; position: number; isFinished: boolean }>()
+  /** The position of the last operation that the code has gone past. */
   #passed = -1
 
   constructor(definition: Definition, journal: Journal, run: Run) {
     const stored = [...journal.operations.values()]
     this.#definition = definition
-    this.#places = new Map(stored.map(({ id }, place) => [id, place]))
-    for (const [place, entry] of stored.entries())
-      if (!('error' in entry) && nurseryOf(run, entry.id) === undefined) this.#note(entry, place, true)
+    this.#positions = new Map(stored.map(({ id }, position) => [id, position]))
+    for (const [position, entry] of stored.entries())
+      if (!('error' in entry) && nurseryOf(run, entry.id) === undefined) this.#addIfRemoved(entry, position, true)
     // An operator's retry says that the added operation may run.
     if (run.confirmedProgress === run.progress) return
-    for (const operation of this.#begunIn(run, stored)) this.#note(operation, stored.length, false)
+    for (const operation of this.#begunIn(run, stored)) this.#addIfRemoved(operation, stored.length, false)
   }
 
   markPassed(id: string): void {
-    this.#passed = Math.max(this.#passed, this.#places.get(id) ?? Infinity)
+    this.#passed = Math.max(this.#passed, this.#positions.get(id) ?? Infinity)
   }
 
   /** Call it for an operation that would begin now. */
   find(operation: Named): Replaced | undefined {
     const removed = this.#removed.get(keyOf(operation))
-    if (removed === undefined || removed.place < this.#passed) return undefined
+    if (removed === undefined || removed.position < this.#passed) return undefined
     if (!this.#definition.added.has(nameOf(operation.id))) return undefined
     const [old, name] = [quoteName(removed.id), quoteName(operation.id)]
     const advice = `the removed ${old} in the place of the added ${name}. If they are the same, declare changes: { renamed: { ${old}: ${name} } } instead`
@@ -59,10 +59,10 @@ export class Replacements {
     return [...waitsOf(run).filter(({ type }) => type === 'step'), ...open, ...interrupted]
   }
 
-  #note(operation: Named, place: number, isFinished: boolean): void {
+  #addIfRemoved(operation: Named, position: number, isFinished: boolean): void {
     const { type, id } = operation
     const hasEffects = type === 'step' || type === 'nursery' || type === 'start'
-    if (hasEffects && isRemoved(this.#definition, id)) this.#removed.set(keyOf(operation), { id, place, isFinished })
+    if (hasEffects && isRemoved(this.#definition, id)) this.#removed.set(keyOf(operation), { id, position, isFinished })
   }
 }
 

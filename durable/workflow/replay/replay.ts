@@ -48,7 +48,7 @@ export class Replay {
     this.retries = new RetryPoints(definition, journal)
     const mayReplace = definition.added.size > 0 && definition.removed.size > 0
     this.replacements = mayReplace ? new Replacements(definition, journal, run) : undefined
-    for (const { id, group } of [...journal.operations.values(), ...waits]) this.#note(id, group)
+    for (const { id, group } of [...journal.operations.values(), ...waits]) this.#addStored(id, group)
   }
 
   /** Whether the code has used the whole journal. */
@@ -64,7 +64,7 @@ export class Replay {
     return entry === undefined ? !this.#journal.hasOrderMark : entry.position === undefined
   }
 
-  get blocksSteps(): boolean {
+  get forbidsNewSteps(): boolean {
     return this.#unused.size > this.#postponed.size
   }
 
@@ -92,7 +92,7 @@ export class Replay {
 
   /** Whether a group of this size has all that was stored together with its steps. */
   isGathered(size: number): boolean {
-    for (const group of this.#gathering) if (!isWhole(group, size)) return false
+    for (const group of this.#gathering) if (!isComplete(group, size)) return false
     return true
   }
 
@@ -104,7 +104,7 @@ export class Replay {
     this.#gathering.clear()
   }
 
-  /** The ending that `changes` gives an operation whose place this run has passed. */
+  /** The result that `changes` gives an operation whose place this run has passed. */
   added(type: Type, id: string): OperationResult | undefined {
     const { added } = this.#definition
     return this.#mayBeNew(type, id) && added.has(nameOf(id))
@@ -126,15 +126,15 @@ export class Replay {
     return this.isOver ? undefined : this.#describe(how, '')
   }
 
-  #note(id: string, mark: GroupMark | undefined): void {
-    const hasLeft = isRemoved(this.#definition, id)
-    if (!hasLeft) this.#unused.add(id)
+  #addStored(id: string, mark: GroupMark | undefined): void {
+    const wasRemoved = isRemoved(this.#definition, id)
+    if (!wasRemoved) this.#unused.add(id)
     if (mark === undefined) return
     const [firstId, size, spanMs] = mark
     const group = this.#groups.get(firstId) ?? { missing: new Set(), size, removed: 0, spanMs }
     group.size = Math.max(group.size, size)
     group.spanMs = Math.max(group.spanMs, spanMs)
-    if (hasLeft) group.removed += 1
+    if (wasRemoved) group.removed += 1
     else group.missing.add(id)
     this.#groups.set(firstId, group).set(id, group)
   }
@@ -154,7 +154,7 @@ export class Replay {
   }
 }
 
-interface Point {
+interface RetryPoint {
   readonly entry: RetryEntry
   /** The ids of the operations that the code has yet to pass. */
   readonly ahead: Set<string>
@@ -163,7 +163,7 @@ interface Point {
 
 /** A retry takes effect at the same point of every replay: when the code has passed all operations that were stored before it. */
 class RetryPoints {
-  readonly #points: readonly Point[]
+  readonly #points: readonly RetryPoint[]
 
   constructor(definition: Definition, { operations, retries }: Journal) {
     this.#points = retries.map(({ entry, operationsBefore }) => {
@@ -188,7 +188,7 @@ class RetryPoints {
   }
 
   /** Returns a promise if a failed step must wait for the point of its retry. */
-  waitOf(step: string): Promise<void> | undefined {
+  untilReached(step: string): Promise<void> | undefined {
     const point = this.#points.findLast(({ entry }) => entry.steps?.includes(step))
     return point !== undefined && point.ahead.size > 0 ? point.reached.promise : undefined
   }
@@ -205,6 +205,6 @@ export function ownCopyOf(value: unknown): unknown {
   }
 }
 
-function isWhole({ missing, size, removed }: StoredGroup, asked: number): boolean {
+function isComplete({ missing, size, removed }: StoredGroup, asked: number): boolean {
   return missing.size === 0 && asked >= size - removed
 }

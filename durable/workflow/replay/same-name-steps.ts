@@ -4,7 +4,7 @@ import { currentBranch } from '../format/call-site.ts'
 import type { OperationResult } from '../format/journal.ts'
 import type { PromiseWatch } from './promise-watch.ts'
 
-export const NAMESAKE_CURE = 'give each its own name, or move the wait before it into the step'
+export const SAME_NAME_CURE = 'give each its own name, or move the wait before it into the step'
 
 interface Verdict {
   /** To be stored with the step. */
@@ -13,12 +13,12 @@ interface Verdict {
   readonly hasSwapped?: boolean
 }
 
-export class Namesakes {
+export class SameNameSteps {
   readonly #watch: PromiseWatch
   /** By name, the branch of each step's last call since timing began to matter. It is empty while the code has one branch. */
   readonly #branches = new Map<string, string>()
   /** The names of the steps that have got the stored result of another branch. That is harmless unless the name repeats. */
-  readonly #moved = new Set<string>()
+  readonly #namesFromOtherBranch = new Set<string>()
 
   /** The turns in which the code has called a step after such a wait. One alone leaves the order fixed. */
   readonly #lateTurns = new Set<number>()
@@ -34,13 +34,13 @@ export class Namesakes {
     if (!isTimed && stored?.branch === undefined) return {}
     const branch = currentBranch().join('.')
     const previous = this.#branches.get(name)
-    if (branch !== '' && (stored?.branch ?? branch) !== branch) this.#moved.add(name)
+    if (branch !== '' && (stored?.branch ?? branch) !== branch) this.#namesFromOtherBranch.add(name)
     if (this.#branches.size === 0) this.#lateTurns.clear()
     if (this.#watch.isLate) this.#lateTurns.add(this.#watch.turn)
     if (hasBranches) this.#branches.set(name, branch)
     else this.#branches.clear()
     const isConcurrent = this.#lateTurns.size > 1 && (hasBranches || this.#watch.isLate)
     const maySwap = isConcurrent && previous !== undefined && (branch === '' || branch !== previous)
-    return { ...(branch !== '' && { branch }), maySwap, hasSwapped: numberOf(id) > 1 && this.#moved.has(name) }
+    return { ...(branch !== '' && { branch }), maySwap, hasSwapped: numberOf(id) > 1 && this.#namesFromOtherBranch.has(name) }
   }
 }

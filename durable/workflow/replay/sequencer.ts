@@ -1,4 +1,4 @@
-// Puts the operations of one execution in order, and gives each its stored ending or passes it to the driver.
+// Puts the operations of one execution in order, and gives each its stored result or passes it to the driver.
 // An overlap that cannot work makes the run stuck. No promise settles after that, so no `catch` can hide the mistake.
 import { Condition } from '../../../node/async/condition.ts'
 import { describeError } from '../../../node/errors/errors.ts'
@@ -10,12 +10,12 @@ import type { Surroundings } from './branches.ts'
 import { currentSite, placeOfError, showCallSite, showPlace } from '../format/call-site.ts'
 import { type Effects, never } from './effects.ts'
 import type { OperationResult, OperationEntry } from '../format/journal.ts'
-import { NAMESAKE_CURE, Namesakes } from './same-name-steps.ts'
+import { SAME_NAME_CURE, SameNameSteps } from './same-name-steps.ts'
 import type { Operation, StepOperation } from '../format/operation-types.ts'
 import { afterMicrotasks, type PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
 import { type Run, RUN_SCOPE } from '../format/run.ts'
-import type { Member, StepGroup } from './step-group.ts'
+import type { GroupStep, StepGroup } from './step-group.ts'
 import type { StepCode } from './step.ts'
 import { RACE_CURE, Steps } from './steps.ts'
 
@@ -24,7 +24,7 @@ const OVERLAP_CURE =
 
 export class Sequencer {
   /** The open nurseries. */
-  blocks: readonly string[] = []
+  nurseries: readonly string[] = []
   /** When the last operation has ended, in milliseconds since 1970. */
   time: number
   /** Set after `flow.restart`. Only clean-up may follow. */
@@ -33,12 +33,12 @@ export class Sequencer {
   readonly #effects: Effects
   readonly #steps: Steps
   readonly #watch: PromiseWatch
-  readonly #namesakes: Namesakes
+  readonly #sameNameSteps: SameNameSteps
   /** By their errors. */
-  readonly #failedSteps = new WeakMap<object, Member>()
+  readonly #failedSteps = new WeakMap<object, GroupStep>()
   readonly #hasShown: boolean
   /** The open operation that is neither a step nor queued. */
-  #wait: { readonly id: string; readonly ended: Promise<unknown> } | undefined
+  #exclusive: { readonly id: string; readonly ended: Promise<unknown> } | undefined
   /** Settles after the last start or cancel of children. Those may overlap, because their order is that of the calls. */
   #queue: Promise<unknown> = Promise.resolve()
   /** Has the stack of the open wait, or of the open group's first step, unless that is replayed. */
@@ -56,14 +56,14 @@ export class Sequencer {
     this.#effects = effects
     this.#hasShown = run.shown !== undefined
     this.#watch = watch
-    this.#namesakes = new Namesakes(watch)
+    this.#sameNameSteps = new SameNameSteps(watch)
     this.#steps = new Steps(replay, watch, {
-      untilFree: () => this.#queue,
+      untilEarlierOperations: () => this.#queue,
       run: (group) => this.#runSteps(group),
       replayMismatch: (problem) => this.replayMismatch(problem),
       warn: (text) => effects.warn(text),
-      onEnding: (ending) => this.#markPassed(ending),
-      onAnswer: (member) => this.#recordAnswered(member),
+      onResult: (result) => this.#markPassed(result),
+      onAnswer: (step) => this.#recordAnswered(step),
       skipReplacement: (operation) => this.#skipReplacement(operation),
     })
   }
@@ -82,16 +82,16 @@ export class Sequencer {
   /** Runs a step, together with any others that are open. */
   step(operation: StepOperation, given: StepCode, around: Surroundings): Promise<OperationResult> {
     if (!this.#admits(operation, around)) return never()
-    const ending = this.#take(operation)
-    const branch = this.#checkNamesakes(operation, given, ending)
+    const result = this.#take(operation)
+    const branch = this.#checkNumbering(operation, given, result)
     if (this.#isHalted) return never()
     const isFirst = this.#steps.group === undefined
     if (isFirst) this.#site = given.site
     // The group runs in the async context of its first step.
     return this.#watch.outside(() => {
-      const context = isFirst || ending !== undefined ? undefined : new SavedContext()
+      const context = isFirst || result !== undefined ? undefined : new SavedContext()
       const code = { ...given, branch, context, hasReadTime: () => this.#timeRead === this.time }
-      return new Promise((answer) => this.#steps.add({ operation, code, answer, ending }))
+      return new Promise((answer) => this.#steps.add({ operation, code, answer, result }))
     })
   }
 
@@ -100,39 +100,39 @@ export class Sequencer {
    * could otherwise take their numbers. Code that does not get there is found out once it has no further step.
    */
   holdRetry(id: string): Promise<void> | undefined {
-    const reached = this.#replay.retries.waitOf(id)
-    return reached && this.#watch.outside(() => Promise.race([reached, this.#steps.untilQuiet()]))
+    const reached = this.#replay.retries.untilReached(id)
+    return reached && this.#watch.outside(() => Promise.race([reached, this.#steps.untilNoMoreSteps()]))
   }
 
   /** Runs an operation that nothing may overlap. */
-  async alone(operation: Operation, around: Surroundings): Promise<OperationResult> {
-    if (this.#watch.mayHaveStragglers && Turn.current() === undefined) await this.#steps.untilQuiet()
+  async runExclusive(operation: Operation, around: Surroundings): Promise<OperationResult> {
+    if (this.#watch.mayHaveStragglers && Turn.current() === undefined) await this.#steps.untilNoMoreSteps()
     if (!this.#admits(operation, around)) return await never()
     // The code may still await the promise of a step itself after this wait.
     const unhandled = this.#watch.findUnhandled().find(({ isOperation }) => !isOperation)
     if (unhandled !== undefined && around.scopes[0] === RUN_SCOPE) return await this.#refuseUnhandled(unhandled.error)
     const ended = this.#queue.then(async () => await this.#match(operation))
     this.#watch.mayHaveStragglers = false
-    this.#wait = { id: operation.id, ended }
+    this.#exclusive = { id: operation.id, ended }
     this.#site = this.#replay.hasEnded(operation.id) ? undefined : currentSite()
-    const ending = await ended
-    this.#wait = undefined
-    this.#markPassed(ending)
-    return this.#isHalted ? await never() : this.#answer(operation, ending)
+    const result = await ended
+    this.#exclusive = undefined
+    this.#markPassed(result)
+    return this.#isHalted ? await never() : this.#answer(operation, result)
   }
 
   /** Runs a start or cancel of children after those before it. */
-  async queued(operation: Operation, around: Surroundings): Promise<OperationResult> {
+  async runInOrder(operation: Operation, around: Surroundings): Promise<OperationResult> {
     const { group, answering } = this.#steps
     if (this.#watch.mayHaveStragglers && (group ?? answering) !== undefined && Turn.current() === undefined)
-      await this.#steps.untilQuiet()
+      await this.#steps.untilNoMoreSteps()
     if (!this.#admits(operation, around)) return await never()
     const ended = this.#queue.then(async () => await this.#match(operation))
     this.#queue = ended
     // The code need not await it, so only its call is at the same point of every replay.
     this.#passForRetries(operation.id)
-    const ending = await ended
-    return this.#isHalted ? await never() : this.#answer(operation, ending)
+    const result = await ended
+    return this.#isHalted ? await never() : this.#answer(operation, result)
   }
 
   /** Runs the body of a shield. */
@@ -150,17 +150,17 @@ export class Sequencer {
   }
 
   /** Waits for the operations that a nursery's block has left open. */
-  async untilQuiet(): Promise<void> {
-    for (const open of [this.#wait?.ended, this.#steps.ended, this.#queue]) await open
+  async untilOperationsEnded(): Promise<void> {
+    for (const open of [this.#exclusive?.ended, this.#steps.ended, this.#queue]) await open
   }
 
   /** Takes the end of the function. After an error, it waits for shields and running steps. Any other open operation is a mistake. */
   async close(hasThrown: boolean): Promise<void> {
     if (hasThrown) await this.#untilCleanedUp()
-    else if (this.#watch.mayHaveStragglers) await this.#steps.untilQuiet()
+    else if (this.#watch.mayHaveStragglers) await this.#steps.untilNoMoreSteps()
     else if (this.#steps.answering !== undefined) await this.#steps.answering
     if (this.#isHalted) return await never()
-    const open = this.#wait?.id ?? (hasThrown ? undefined : this.#openStep()) ?? this.blocks.at(-1)
+    const open = this.#exclusive?.id ?? (hasThrown ? undefined : this.#openStep()) ?? this.nurseries.at(-1)
     if (open !== undefined)
       return await this.replayMismatch(
         `the function has ${hasThrown ? 'thrown' : 'returned'} during ${describe(open, this.#site)}: await each operation and branch, also the losers of a race, and write await Promise.all(items.map(…)) instead of items.forEach(…)`,
@@ -193,7 +193,7 @@ export class Sequencer {
     this.#steps.hasFunctionThrown = true
     do {
       await this.#shieldClosed.until(() => this.#openShields === 0)
-      if (this.#steps.group?.isUnderWay !== true) await this.#steps.untilQuiet()
+      if (this.#steps.group?.isUnderWay !== true) await this.#steps.untilNoMoreSteps()
     } while (this.#openShields > 0)
   }
 
@@ -208,31 +208,31 @@ export class Sequencer {
 
   #describeUnhandled(error: unknown): string {
     const step = isObject(error) ? this.#failedSteps.get(error) : undefined
-    const place = showPlace(placeOfError(step?.code.site) ?? step?.ending!.place ?? placeOfError(error))
+    const place = showPlace(placeOfError(step?.code.site) ?? step?.result!.place ?? placeOfError(error))
     const what = step === undefined ? 'a branch' : `the step '${step.code.name}'`
     return `nothing has awaited ${what}${place}, which has failed (${describeError(error)})`
   }
 
   /** Returns the branch to store with a step, if its number depends on timing. */
-  #checkNamesakes({ id }: StepOperation, { name }: StepCode, stored: OperationResult | undefined): string | undefined {
-    const { branch, maySwap, hasSwapped } = this.#namesakes.check(name, id, stored, this.#steps.group !== undefined)
+  #checkNumbering({ id }: StepOperation, { name }: StepCode, stored: OperationResult | undefined): string | undefined {
+    const { branch, maySwap, hasSwapped } = this.#sameNameSteps.check(name, id, stored, this.#steps.group !== undefined)
     if (maySwap !== true && hasSwapped !== true) return branch
     const calls = `calls several steps ${describe(id, currentSite())} in an order that depends on timing`
     if (hasSwapped === true)
       void this.replayMismatch(
-        `it ${calls}, and this replay would swap their results. For new runs, ${NAMESAKE_CURE}. For this one, 'greenroom runs retry' replays it again`,
+        `it ${calls}, and this replay would swap their results. For new runs, ${SAME_NAME_CURE}. For this one, 'greenroom runs retry' replays it again`,
       )
-    else this.#effects.warn(`${calls}, so a replay could swap their results: ${NAMESAKE_CURE}`)
+    else this.#effects.warn(`${calls}, so a replay could swap their results: ${SAME_NAME_CURE}`)
     return branch
   }
 
   #runSteps(group: StepGroup): Promise<void> {
     this.#hasRunSteps = this.#effects.replay !== undefined
-    return this.#watch.pauseFor(() => this.#effects.runSteps(group, this.blocks), true)
+    return this.#watch.pauseFor(() => this.#effects.runSteps(group, this.nurseries), true)
   }
 
-  #perform(operation: Operation, blocks: readonly string[]): Promise<OperationResult> {
-    return this.#watch.pauseFor(() => this.#effects.perform(operation, blocks), false)
+  #perform(operation: Operation, nurseries: readonly string[]): Promise<OperationResult> {
+    return this.#watch.pauseFor(() => this.#effects.perform(operation, nurseries), false)
   }
 
   #halt(): void {
@@ -251,11 +251,11 @@ export class Sequencer {
     return mistake === undefined
   }
 
-  #findMistake({ type }: Operation, { blocks, scopes }: Surroundings): string | undefined {
+  #findMistake({ type }: Operation, { nurseries, scopes }: Surroundings): string | undefined {
     const outer = this.#steps.group && Turn.current()
     if (outer !== undefined)
       return `is inside the step '${outer.of.name}', where flow cannot be used: move it out of that step, or use plain code there`
-    const other = this.#wait?.id ?? (type === 'step' ? undefined : this.#openStep()) ?? this.blocks[blocks.length]
+    const other = this.#exclusive?.id ?? (type === 'step' ? undefined : this.#openStep()) ?? this.nurseries[nurseries.length]
     if (other !== undefined) return `overlaps '${nameOf(other)}', but ${OVERLAP_CURE}`
     if (this.isRestarting && scopes[0] === RUN_SCOPE && type !== 'join')
       return 'comes after flow.restart: write return flow.restart(…), and put clean-up into flow.shield'
@@ -263,7 +263,7 @@ export class Sequencer {
   }
 
   #openStep(): string | undefined {
-    return this.#steps.group?.members[0]!.operation.id
+    return this.#steps.group?.steps[0]!.operation.id
   }
 
   async #match(operation: Operation): Promise<OperationResult> {
@@ -271,7 +271,7 @@ export class Sequencer {
     const entry = this.#take(operation) ?? (this.#replay.isOver ? this.#skipReplacement(operation) : undefined)
     if (this.#isHalted) return await never()
     if (entry !== undefined) return entry
-    if (this.#replay.isOver) return await this.#perform(operation, this.blocks)
+    if (this.#replay.isOver) return await this.#perform(operation, this.nurseries)
     const added = this.#replay.added(type, id)
     if (added !== undefined) return added
     if (operation.type === 'start' && this.#replay.isReopened(operation.nursery))
@@ -289,16 +289,16 @@ export class Sequencer {
     return added
   }
 
-  #recordAnswered(member: Member): void {
-    const { operation, ending } = member
-    if (isObject(ending!.error)) this.#failedSteps.set(ending!.error, member)
-    this.#effects.observer?.recordAnswered(operation, ending!)
+  #recordAnswered(step: GroupStep): void {
+    const { operation, result } = step
+    if (isObject(result!.error)) this.#failedSteps.set(result!.error, step)
+    this.#effects.observer?.recordAnswered(operation, result!)
   }
 
-  #answer(operation: Operation, ending: OperationResult): OperationResult {
+  #answer(operation: Operation, result: OperationResult): OperationResult {
     this.#watch.recordAnswer()
-    this.#effects.observer?.recordAnswered(operation, ending)
-    return ending
+    this.#effects.observer?.recordAnswered(operation, result)
+    return result
   }
 
   #take(operation: Operation): OperationEntry | undefined {

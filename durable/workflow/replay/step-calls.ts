@@ -45,9 +45,9 @@ export class StepCalls implements StepRequests {
   countCall(path: string, name: string, callId: string): CallingStep {
     this.hasSentTime ||= this.#hasReadTime?.() === true
     this.#counts ??= new Map()
-    const place = (this.#counts.get(`${name} ${path}`) ?? 0) + 1
-    this.#counts.set(`${name} ${path}`, place)
-    const step = [...this.#step, place] as const
+    const count = (this.#counts.get(`${name} ${path}`) ?? 0) + 1
+    this.#counts.set(`${name} ${path}`, count)
+    const step = [...this.#step, count] as const
     this.records.push(...new StepRecords(step, { path, name, callId }).names)
     return step
   }
@@ -78,7 +78,7 @@ export class StepCalls implements StepRequests {
   }
 
   /** Whether the attempt has failed because of an outage. One that a request has thrown counts whatever the step made of it. */
-  async excuses(error: unknown): Promise<boolean> {
+  async isCausedByOutage(error: unknown): Promise<boolean> {
     if (this.#outage === 'thrown') return true
     return mayBeOutage(error) && (this.#outage === 'waited' || (await this.#heartbeat.hasFailedSince(this.#since)))
   }

@@ -5,26 +5,26 @@ import { type GroupMark, RUN_SCOPE } from '../format/run.ts'
 import type { StepCode } from './step.ts'
 
 /** One call of `flow.step`. */
-export interface Member {
+export interface GroupStep {
   readonly operation: StepOperation
   readonly code: StepCode
-  /** Gives the code the step's ending. */
-  readonly answer: (ending: OperationResult) => void
-  ending: OperationResult | undefined
+  /** Gives the code the step's result. */
+  readonly answer: (result: OperationResult) => void
+  result: OperationResult | undefined
 }
 
-export function hasFailed({ ending }: Member): boolean {
-  return ending !== undefined && 'error' in ending
+export function hasFailed({ result }: GroupStep): boolean {
+  return result !== undefined && 'error' in result
 }
 
-export function isShielded({ operation }: Member): boolean {
+export function isShielded({ operation }: GroupStep): boolean {
   return operation.scopes[0] !== RUN_SCOPE
 }
 
 /** The steps that the code has called before any of them was answered. A step by itself is a group of one. */
 export class StepGroup {
   /** In the order of the calls. More can join until all have ended. */
-  readonly members: Member[] = []
+  readonly steps: GroupStep[] = []
   /** Notified when a step joins or ends, and when the group is abandoned. */
   readonly changed = new Condition()
   /** Set if the code will not use the results. No further attempt then begins. */
@@ -53,19 +53,19 @@ export class StepGroup {
 
   /** What a replay must know to gather the same steps. A step by itself needs none. */
   get mark(): GroupMark | undefined {
-    const { members } = this
-    if (members.length === 1) return undefined
-    const mark = [members[0]!.operation.id, members.length, Math.floor(this.#lastAt - this.#firstAt)] as const
+    const { steps } = this
+    if (steps.length === 1) return undefined
+    const mark = [steps[0]!.operation.id, steps.length, Math.floor(this.#lastAt - this.#firstAt)] as const
     return this.isRace ? [...mark, true] : mark
   }
 
   get hasEnded(): boolean {
-    return this.members.every(({ ending }) => ending !== undefined)
+    return this.steps.every(({ result }) => result !== undefined)
   }
 
-  add(member: Member): void {
-    if (this.members.length > 0) this.#lastAt = performance.now()
-    this.members.push(member)
+  add(step: GroupStep): void {
+    if (this.steps.length > 0) this.#lastAt = performance.now()
+    this.steps.push(step)
     this.changed.notify()
   }
 

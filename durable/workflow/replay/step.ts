@@ -156,7 +156,7 @@ export class StepAttempt {
     if (scope.cancelled || this.#isAborted) return undefined
     // Libraries report an abort with errors of their own.
     if (this.#cancel !== undefined) return this.#end({ error: this.#cancel })
-    const isOutage = await this.calls.excuses(outcome.error)
+    const isOutage = await this.calls.isCausedByOutage(outcome.error)
     return isOutage ? this.#retry(outcome.error, this.#failures, OUTAGE_PAUSE_MS) : this.#afterFailure(outcome.error)
   }
 

@@ -8,7 +8,7 @@ import { HeldShields } from './held-shields.ts'
 import type { OperationResult } from '../format/journal.ts'
 import { afterMicrotasks, type DecidedRace, type PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
-import { hasFailed, isShielded, type Member, StepGroup } from './step-group.ts'
+import { hasFailed, isShielded, type GroupStep, StepGroup } from './step-group.ts'
 
 /** A replay waits this long for the rest of a stored group, and twice the time that its calls first took. @limit Internal */
 const GATHER_MS = 1_000
@@ -23,14 +23,14 @@ export const RACE_CURE =
 
 interface StepsHost {
   /** Resolves when the operations before a group have ended. */
-  readonly untilFree: () => Promise<unknown>
+  readonly untilEarlierOperations: () => Promise<unknown>
   readonly run: (group: StepGroup) => Promise<void>
   readonly replayMismatch: (problem: string) => Promise<never>
   readonly warn: (text: string) => void
-  readonly onEnding: (ending: OperationResult) => void
+  readonly onResult: (result: OperationResult) => void
   /** Called for all steps of a wave before the code gets any of their answers. */
-  readonly onAnswer: (member: Member) => void
-  readonly skipReplacement: (operation: Member['operation']) => OperationResult | undefined
+  readonly onAnswer: (step: GroupStep) => void
+  readonly skipReplacement: (operation: GroupStep['operation']) => OperationResult | undefined
 }
 
 export class Steps {
@@ -46,14 +46,14 @@ export class Steps {
   readonly #watch: PromiseWatch
   readonly #host: StepsHost
   /** Release 0.6.0 threw a failure only when no branch had a further step. Its stored waves still do. */
-  readonly #heldFailures: Member[] = []
+  readonly #heldFailures: GroupStep[] = []
   #heldShields = new HeldShields()
   #gatherMs = GATHER_MS
-  #lastWave = { hasBranches: false, hasFailure: false, isCancelled: false, isMarked: false }
-  #holdsShields = false
+  #lastWave = { hasBranches: false, hasFailure: false, isCancelled: false, isAfterOrderMark: false }
+  #holdsNewShields = false
   #cancelledWaves = 0
   /** Counts the waits for a quiet turn, of which only the last acts. */
-  #releases = 0
+  #lastReleaseId = 0
 
   constructor(replay: Replay, watch: PromiseWatch, host: StepsHost) {
     this.#replay = replay
@@ -61,10 +61,10 @@ export class Steps {
     this.#host = host
   }
 
-  add(member: Member): void {
-    if (this.#cancelledWaves >= MAX_CANCELLED_WAVES && isCancellable(member)) return
+  add(step: GroupStep): void {
+    if (this.#cancelledWaves >= MAX_CANCELLED_WAVES && isCancellable(step)) return
     const group = this.group ?? this.#openGroup()
-    group.add(member)
+    group.add(step)
   }
 
   /**
@@ -73,11 +73,11 @@ export class Steps {
    */
   holdShield(): Promise<void> | undefined {
     const { followsJoin, followsUnknownJoin } = this.#watch
-    if (!this.#holdsShields) {
-      if (this.group === undefined || !this.#wouldOvertake(this.group)) return undefined
+    if (!this.#holdsNewShields) {
+      if (this.group === undefined || !this.#shieldWouldOvertake(this.group)) return undefined
       this.group.holdsShield = true
     }
-    const mayBeOuter = followsJoin && (this.#lastWave.isMarked || !this.#holdsShields)
+    const mayBeOuter = followsJoin && (this.#lastWave.isAfterOrderMark || !this.#holdsNewShields)
     const held = this.#heldShields.hold(
       mayBeOuter ? currentBranch().length : Infinity,
       followsUnknownJoin ? MAX_SHIELD_WAVES : 1,
@@ -88,12 +88,12 @@ export class Steps {
 
   /** Ends all holding, because the code has gone on to an operation that is no step. */
   releaseAll(): void {
-    this.#holdsShields = false
+    this.#holdsNewShields = false
     while (this.#holdsAny) this.#releaseNext()
   }
 
   /** Waits until no branch has a further step. */
-  untilQuiet(): Promise<void> {
+  untilNoMoreSteps(): Promise<void> {
     return this.#watch.outside(async () => {
       do {
         await this.ended
@@ -113,50 +113,50 @@ export class Steps {
     const group = new StepGroup(() => this.#watch.isRacing)
     group.followsBranches = this.#lastWave.hasBranches
     this.group = group
-    this.ended = this.#watch.outside(() => this.#complete(group))
+    this.ended = this.#watch.outside(() => this.#settle(group))
     return group
   }
 
   /** Shields that begin side by side do not wait for each other. Neither does one that release 0.6.0 has begun at once. */
-  #wouldOvertake({ members, isUnderWay }: StepGroup): boolean {
+  #shieldWouldOvertake({ steps, isUnderWay }: StepGroup): boolean {
     if (isUnderWay) return true
-    const isOld = this.#replay.isBeforeOrderMark || members.some((one) => one.ending !== undefined && !isMarked(one))
-    return !isOld && (this.#watch.followsJoin || !members.every(isShielded))
+    const isOld = this.#replay.isBeforeOrderMark || steps.some((step) => step.result !== undefined && !isAfterOrderMark(step))
+    return !isOld && (this.#watch.followsJoin || !steps.every(isShielded))
   }
 
-  async #complete(group: StepGroup): Promise<void> {
-    await this.#host.untilFree()
-    if (!group.hasEnded || this.#lastWave.isMarked || group.members.some(isMarked)) await this.#letCodeGoOn(group)
+  async #settle(group: StepGroup): Promise<void> {
+    await this.#host.untilEarlierOperations()
+    if (!group.hasEnded || this.#lastWave.isAfterOrderMark || group.steps.some(isAfterOrderMark)) await this.#yieldToCode(group)
     // Other branches get as far as they did while the steps ran. Changed code may ask for a new step before the stored ones.
-    if (group.hasEnded ? this.#lastWave.hasBranches : this.#replay.blocksSteps) await nextTurn()
-    if (!this.#replay.isGathered(group.members.length)) await this.#gather(group)
+    if (group.hasEnded ? this.#lastWave.hasBranches : this.#replay.forbidsNewSteps) await nextTurn()
+    if (!this.#replay.isGathered(group.steps.length)) await this.#gather(group)
     if (this.#gatherMs === 0) await this.#refuseSplitRace(group)
-    this.#replay.closeGroup(group.members.length)
+    this.#replay.closeGroup(group.steps.length)
     if (this.hasFunctionThrown) this.#cancel(group)
-    if (this.#replay.replacements !== undefined && !this.#replay.blocksSteps)
-      for (const member of group.members) member.ending ??= this.#host.skipReplacement(member.operation)
-    if (!this.#replay.blocksSteps) while (!group.hasEnded && !group.isAbandoned) await this.#run(group)
+    if (this.#replay.replacements !== undefined && !this.#replay.forbidsNewSteps)
+      for (const step of group.steps) step.result ??= this.#host.skipReplacement(step.operation)
+    if (!this.#replay.forbidsNewSteps) while (!group.hasEnded && !group.isAbandoned) await this.#run(group)
     else if (!group.hasEnded && !group.isAbandoned) await this.#matchChanges(group)
     if (!group.isAbandoned) this.#endWave(group)
   }
 
-  /** Waits until each branch has called its next step or has thrown. No step may begin while a failure is ending the function. */
-  async #letCodeGoOn(group: StepGroup): Promise<void> {
+  /** Waits until each branch has called its next step or has thrown. No step may begin while a failure is result the function. */
+  async #yieldToCode(group: StepGroup): Promise<void> {
     await this.answering
     await (this.#lastWave.hasFailure ? nextTurn() : afterMicrotasks())
     // After a cancel, only the steps of shields have effects.
-    const hasNoEffect = this.#lastWave.isCancelled && this.#lastWave.isMarked && !group.members.some(isShielded)
-    const isRival = group.holdsShield && this.#watch.isRacing && this.#hasShieldInBranch
-    if (!hasNoEffect && !isRival) return
+    const hasNoEffect = this.#lastWave.isCancelled && this.#lastWave.isAfterOrderMark && !group.steps.some(isShielded)
+    const isShieldRacing = group.holdsShield && this.#watch.isRacing && this.#hasShieldInBranch
+    if (!hasNoEffect && !isShieldRacing) return
     this.#releaseNext()
     await afterMicrotasks()
   }
 
   /** Lets the remaining branches run their clean-up. Nothing is stored, because each replay throws at the same point. */
-  #cancel({ members }: StepGroup): void {
-    const cancelled = members.filter(isCancellable)
+  #cancel({ steps }: StepGroup): void {
+    const cancelled = steps.filter(isCancellable)
     const error = new Cancelled('its workflow', 'another branch has failed')
-    for (const member of cancelled) member.ending = { error }
+    for (const step of cancelled) step.result = { error }
     if (cancelled.length > 0) this.#cancelledWaves += 1
   }
 
@@ -168,14 +168,14 @@ export class Steps {
 
   /** Waits until the code has asked for all steps of a stored group. Otherwise steps of one name could swap their results. */
   async #gather(group: StepGroup): Promise<void> {
-    const isGathered = (): boolean => group.isAbandoned || this.#replay.isGathered(group.members.length)
+    const isGathered = (): boolean => group.isAbandoned || this.#replay.isGathered(group.steps.length)
     await waitAtMost(this.#gatherMs + 2 * this.#replay.gatheringMs, group.changed.until(isGathered))
     // The code no longer calls them together, and may have thousands of such groups.
     if (!isGathered()) this.#gatherMs = 0
   }
 
-  async #refuseSplitRace({ members }: StepGroup): Promise<void> {
-    const split = members.filter((member) => isInRace(member) && members.length < member.ending!.group![1])
+  async #refuseSplitRace({ steps }: StepGroup): Promise<void> {
+    const split = steps.filter((step) => isInRace(step) && steps.length < step.result!.group![1])
     const raced = split.find(({ operation }) => numberOf(operation.id) > 1)
     if (raced !== undefined)
       await this.#host.replayMismatch(
@@ -184,36 +184,36 @@ export class Steps {
   }
 
   /** Gives added steps their values. Other new ones must wait, because an answer may yet lead to the rest of the journal. */
-  async #matchChanges({ members }: StepGroup): Promise<void> {
-    for (const member of members) member.ending ??= this.#replay.added('step', member.operation.id)
-    if (members.every(({ ending }) => ending === undefined))
-      await this.#host.replayMismatch(this.#replay.describeMismatch('step', members[0]!.operation.id))
+  async #matchChanges({ steps }: StepGroup): Promise<void> {
+    for (const step of steps) step.result ??= this.#replay.added('step', step.operation.id)
+    if (steps.every(({ result }) => result === undefined))
+      await this.#host.replayMismatch(this.#replay.describeMismatch('step', steps[0]!.operation.id))
   }
 
-  #endWave({ members }: StepGroup): void {
-    const wave = members.filter(({ ending }) => ending !== undefined)
+  #endWave({ steps }: StepGroup): void {
+    const wave = steps.filter(({ result }) => result !== undefined)
     const last = {
-      hasBranches: members.length > 1,
+      hasBranches: steps.length > 1,
       hasFailure: this.#heldFailures.length > 0 || wave.some(hasFailed),
-      isCancelled: [...this.#heldFailures, ...wave].some(({ ending }) => ending!.error instanceof Cancelled),
-      isMarked: this.#cancelledWaves > 0 || wave.some(isMarked),
+      isCancelled: [...this.#heldFailures, ...wave].some(({ result }) => result!.error instanceof Cancelled),
+      isAfterOrderMark: this.#cancelledWaves > 0 || wave.some(isAfterOrderMark),
     }
     const mayHaveOthers = last.hasBranches || last.hasFailure
     this.group = undefined
     this.#lastWave = last
     this.#watch.mayHaveStragglers ||= last.hasBranches && last.hasFailure
-    this.#holdsShields = last.isMarked ? mayHaveOthers || this.#holdsAny : mayHaveOthers && !last.isCancelled
-    for (const member of members) {
-      if (member.ending === undefined) this.add(member)
-      else this.#host.onEnding(member.ending)
+    this.#holdsNewShields = last.isAfterOrderMark ? mayHaveOthers || this.#holdsAny : mayHaveOthers && !last.isCancelled
+    for (const step of steps) {
+      if (step.result === undefined) this.add(step)
+      else this.#host.onResult(step.result)
     }
-    if (last.isMarked && this.#hasShieldInBranch) {
+    if (last.isAfterOrderMark && this.#hasShieldInBranch) {
       // A wait in such a shield must let the other branches finish.
       this.#watch.mayHaveStragglers = true
       this.#heldShields.countWave()
     }
-    if (last.isMarked) this.answering = this.#answerInParts([...this.#heldFailures.splice(0), ...wave])
-    else this.#answerUnmarked(wave)
+    if (last.isAfterOrderMark) this.answering = this.#answerInParts([...this.#heldFailures.splice(0), ...wave])
+    else this.#answerBeforeOrderMark(wave)
     if (this.#holdsAny) void this.#releaseUnlessStepsFollow()
   }
 
@@ -221,15 +221,15 @@ export class Steps {
    * Answers a failure ahead of the successes that ended after it. Earlier ones go first, as in plain code, because a `catch`
    * may undo only what it knows to have succeeded.
    */
-  async #answerInParts(wave: readonly Member[]): Promise<void> {
-    for (const member of wave) this.#host.onAnswer(member)
-    const byEnd = wave.toSorted((a, b) => (a.ending!.position ?? 0) - (b.ending!.position ?? 0))
+  async #answerInParts(wave: readonly GroupStep[]): Promise<void> {
+    for (const step of wave) this.#host.onAnswer(step)
+    const byEnd = wave.toSorted((a, b) => (a.result!.position ?? 0) - (b.result!.position ?? 0))
     if (wave.some(isInRace)) await this.#answerRace(byEnd)
     else {
       const failures = byEnd.filter(hasFailed)
       const earlier = new Set(failures.length === 0 ? wave : byEnd.slice(0, byEnd.indexOf(failures[0]!)))
-      await this.#answerPart(wave.filter((member) => earlier.has(member)))
-      await this.#answerPart([...failures, ...wave.filter((member) => !earlier.has(member) && !hasFailed(member))])
+      await this.#answerPart(wave.filter((step) => earlier.has(step)))
+      await this.#answerPart([...failures, ...wave.filter((step) => !earlier.has(step) && !hasFailed(step))])
     }
     // A shield decides what to undo, so it comes after the answers.
     if (this.#heldShields.releaseDue()) {
@@ -240,12 +240,12 @@ export class Steps {
   }
 
   /** Refuses a race whose loser was ahead, and has lost only because its next step had to wait for this wave. */
-  async #answerRace(byEnd: readonly Member[]): Promise<void> {
+  async #answerRace(byEnd: readonly GroupStep[]): Promise<void> {
     const doubtful: DecidedRace[] = []
-    let delayed: Member | undefined
-    for (const member of byEnd) {
-      delayed = this.group?.members[0]
-      await this.#answerPart([member])
+    let delayed: GroupStep | undefined
+    for (const step of byEnd) {
+      delayed = this.group?.steps[0]
+      await this.#answerPart([step])
       if (delayed !== undefined) doubtful.push(...this.#watch.decidedRaces)
     }
     const unfair = doubtful.filter(({ hasDroppedLoser }) => hasDroppedLoser())
@@ -258,25 +258,25 @@ export class Steps {
     else this.#host.warn(text)
   }
 
-  async #answerPart(part: readonly Member[]): Promise<void> {
+  async #answerPart(part: readonly GroupStep[]): Promise<void> {
     if (part.length === 0) return
     this.#watch.recordAnswer()
-    for (const { answer, ending } of part) answer(ending!)
+    for (const { answer, result } of part) answer(result!)
     await afterMicrotasks()
   }
 
   /** Only release 0.6.0 leaves a wave unmarked that has both successes and failures. */
-  #answerUnmarked(wave: readonly Member[]): void {
-    const successes = wave.filter((member) => !hasFailed(member))
-    for (const member of wave.filter(hasFailed)) this.#heldFailures.push(member)
+  #answerBeforeOrderMark(wave: readonly GroupStep[]): void {
+    const successes = wave.filter((step) => !hasFailed(step))
+    for (const step of wave.filter(hasFailed)) this.#heldFailures.push(step)
     this.#answerAtOnce(successes.length > 0 ? successes : this.#heldFailures.splice(0))
   }
 
-  #answerAtOnce(members: readonly Member[]): void {
+  #answerAtOnce(steps: readonly GroupStep[]): void {
     this.#watch.recordAnswer()
-    for (const member of members) {
-      this.#host.onAnswer(member)
-      member.answer(member.ending!)
+    for (const step of steps) {
+      this.#host.onAnswer(step)
+      step.answer(step.result!)
     }
   }
 
@@ -289,10 +289,10 @@ export class Steps {
   }
 
   async #releaseUnlessStepsFollow(): Promise<void> {
-    const turn = ++this.#releases
+    const id = ++this.#lastReleaseId
     while (this.#holdsAny) {
       await nextTurn()
-      if (turn !== this.#releases || this.group !== undefined) return
+      if (id !== this.#lastReleaseId || this.group !== undefined) return
       this.#releaseNext()
     }
   }
@@ -306,14 +306,14 @@ export class Steps {
 }
 
 /** Whether a step has ended after the journal's order mark. */
-function isMarked({ ending }: Member): boolean {
-  return ending?.position !== undefined
+function isAfterOrderMark({ result }: GroupStep): boolean {
+  return result?.position !== undefined
 }
 
-function isInRace({ ending }: Member): boolean {
-  return ending?.group?.[3] === true
+function isInRace({ result }: GroupStep): boolean {
+  return result?.group?.[3] === true
 }
 
-function isCancellable(member: Member): boolean {
-  return member.ending === undefined && !isShielded(member)
+function isCancellable(step: GroupStep): boolean {
+  return step.result === undefined && !isShielded(step)
 }
