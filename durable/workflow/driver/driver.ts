@@ -27,14 +27,12 @@ import type { Worker } from '../queue/worker.ts'
 import { isDrivenBy, nurseryOf, type Run, type RunningRun, slotOf } from '../format/run.ts'
 import { placeOfFailure } from '../format/show-run.ts'
 import type { StepGroup } from '../replay/step-group.ts'
-import { type DeferredStep, type RunnerHost, StepRunner } from './step-runner.ts'
+import { type DeferredStep, PendingCommit } from './pending-commit.ts'
+import { type RunnerHost, StepRunner } from './step-runner.ts'
 import type { StepAttempt } from '../replay/step.ts'
 import { isSuspect, type Suspects } from '../format/suspects.ts'
 import type { TestHooks } from './test-hooks.ts'
 
-/** Starts of children that share a commit, and the size of their arguments. */
-const MAX_DEFERRED_STARTS = 256
-const MAX_DEFERRED_BYTES = 4 * 1024 * 1024
 /** Records of calls that one commit deletes. */
 const MAX_SPENT_RECORDS = 5_000
 /** A function that waits for this long outside its operations gets a warning. @limit Internal */
@@ -75,6 +73,7 @@ export class Driver implements Effects {
   readonly #context: DriverContext
   readonly #scope: CancelScope
   readonly #journal: Journal
+  readonly #pending: PendingCommit
   readonly #runnerHost: RunnerHost
   readonly #changed = new Condition()
   /** As this replica has last committed it. */
@@ -82,16 +81,10 @@ export class Driver implements Effects {
   /** When that commit was sent, by `performance.now()`. */
   #confirmedAt = -Infinity
   #fence: Fence
-  /** Starts that the code has gone past. They commit before any other effect, so a crash loses nothing. */
-  #deferred: StartOperation[] = []
-  /** A step that the code has gone past, and its commit while that runs. Every other effect waits for it. */
-  #held: DeferredStep | undefined
-  #heldCommit: Promise<void> | undefined
+  /** The latest effect. It never rejects. */
   #effect: Promise<unknown> | undefined
   #hasPermit = false
   #runner: StepRunner | undefined
-  /** The encoded value of `flow.show`, until it is committed. */
-  #shown: Uint8Array | undefined
   /** Set when the code does not fit the run, or has made a mistake. */
   #problem: string | undefined
   /** Set for a suspect. It lets the next one run. */
@@ -106,6 +99,9 @@ export class Driver implements Effects {
     this.#context = context
     this.#scope = new CancelScope(context.scope)
     this.#journal = new Journal(context.calls.loadTimer, ref.path)
+    this.#pending = new PendingCommit(this.#journal, ({ operation, spentRecords }) =>
+      this.#commitSteps([operation], [...spentRecords]),
+    )
     this.#run = run
     this.#fence = { id: run.id, progress: run.progress }
     this.#runnerHost = this.#newRunnerHost()
@@ -139,7 +135,7 @@ export class Driver implements Effects {
     await ended
     await this.#effect
     // If this fails, the next driver runs the step again, as after a crash.
-    await this.#commitHeld()?.catch(() => {})
+    await this.#pending.flush()?.catch(() => {})
     this.#endSuspectTurn?.()
     this.#releasePermit()
     this.#scope.close()
@@ -178,10 +174,10 @@ export class Driver implements Effects {
 
   /** Stores the name of a step that takes a while, and what the code has shown meanwhile. @throws StoreFailed */
   async showLongStep({ summary }: StepAttempt, run: RunningRun): Promise<void> {
-    const shown = this.#shown
+    const { shown } = this.#pending
     if (run.longStep !== undefined && shown === undefined) return
     const isStored = await this.#context.calls.callOnce(this.ref, '$longStep', this.#fence, summary, shown)
-    if (isStored && this.#shown === shown) this.#shown = undefined
+    if (isStored) this.#pending.clearShown(shown)
   }
 
   async perform(operation: Operation, nurseries: readonly string[]): Promise<OperationResult> {
@@ -199,7 +195,7 @@ export class Driver implements Effects {
     await this.#runEffect(async () => {
       await this.#closeRemovedNurseries(nurseries)
       // A step's effects must follow the starts that the code has made before it.
-      if (this.#deferred.length > 0) await this.#commitWhenAssigned([])
+      if (this.#pending.starts.length > 0) await this.#commitWhenAssigned([])
       this.#runner = new StepRunner(group, this.#runnerHost)
       await this.#runner.run()
       this.#runner = undefined
@@ -207,12 +203,12 @@ export class Driver implements Effects {
   }
 
   async finish(finish: Finish): Promise<never> {
-    const held = this.#scope.cancelled ? undefined : this.#held
-    if (held !== undefined) this.#held = undefined
+    // A driver that has ended commits no outcome, so it leaves the step for `drive` to flush.
+    const step = this.#scope.cancelled ? undefined : this.#pending.takeStep()
     return await this.#runEffect(async () => {
       await this.#closeRemovedNurseries([])
-      if (held === undefined) await this.#commitWhenAssigned([finish])
-      else await this.#commit([held.operation, finish], held.spentRecords)
+      if (step === undefined) await this.#commitWhenAssigned([finish])
+      else await this.#commit([step.operation, finish], step.spentRecords)
       return this.#stopAtEnd(finish.status)
     })
   }
@@ -244,7 +240,7 @@ export class Driver implements Effects {
   }
 
   show(shown: Uint8Array | undefined): void {
-    this.#shown = shown
+    this.#pending.shown = shown
   }
 
   warn(text: string): void {
@@ -286,10 +282,15 @@ export class Driver implements Effects {
     }
   }
 
-  /** Runs an effect. If it fails, the driver ends, and the workflow's code hears nothing. */
-  async #runEffect<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#scope.cancelled) return await never()
-    const effect = (this.#commitHeld()?.then(work) ?? work())
+  /** Runs an effect, after the commit of a deferred step. Never settles once the driver has ended. */
+  #runEffect<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#scope.cancelled) return never()
+    return this.#supervise(this.#pending.flush()?.then(work) ?? work())
+  }
+
+  /** Awaits an effect. If the effect fails, the driver gives the run up, and the workflow's code never sees the error. */
+  async #supervise<T>(work: Promise<T>): Promise<T> {
+    const effect = work
       .catch(async (error: unknown) => {
         if (!this.#scope.cancelled) await this.#giveUp(this.#problem ?? `it cannot go on: ${describeError(error)}`)
       })
@@ -346,23 +347,11 @@ export class Driver implements Effects {
   #deferStep(step: DeferredStep): boolean {
     if (this.#run.nurseries.length > 0 || this.#scope.cancelled || step.spentRecords.length > MAX_SPENT_RECORDS)
       return false
-    this.#held = step
+    this.#pending.addStep(step)
     setImmediate(() => {
-      if (this.#held === step) void this.#runEffect(async () => {})
+      if (this.#pending.step === step && !this.#scope.cancelled) void this.#supervise(this.#pending.flush()!)
     })
     return true
-  }
-
-  /** Commits the held step by itself, or waits for that. */
-  #commitHeld(): Promise<void> | undefined {
-    const held = this.#held
-    if (held === undefined) return this.#heldCommit
-    this.#held = undefined
-    this.#heldCommit = this.#commitSteps([held.operation], [...held.spentRecords]).then(() => {
-      this.#journal.take(held.operation.id)
-      this.#heldCommit = undefined
-    })
-    return this.#heldCommit
   }
 
   /** Repeats an operation, with the run's waits in between, until the journal has its end. */
@@ -384,11 +373,10 @@ export class Driver implements Effects {
   /** Keeps a child's start for the next commit. Returns false if the start may have to wait or to throw. */
   async #deferStart(operation: StartOperation): Promise<boolean> {
     this.#context.checkServed(operation.workflow)
-    const bytes = this.#deferred.reduce((sum, start) => sum + start.bytes, 0)
-    if (this.#deferred.length >= MAX_DEFERRED_STARTS || bytes > MAX_DEFERRED_BYTES) await this.#commitWhenAssigned([])
+    if (this.#pending.isFull) await this.#commitWhenAssigned([])
     const { open, atOnce } = nurseryOf(this.#run, operation.nursery)!
-    if (open + this.#deferred.length >= atOnce || !mayBegin(this.#run, operation)) return false
-    this.#deferred.push({ ...operation, isDeferred: true })
+    if (open + this.#pending.starts.length >= atOnce || !mayBegin(this.#run, operation)) return false
+    this.#pending.addStart(operation)
     return true
   }
 
@@ -408,14 +396,14 @@ export class Driver implements Effects {
     const { calls, scope, isDraining } = this.#context
     const gapMs = this.nextCommitAt - performance.now()
     if (gapMs > 0) await delay(gapMs)
-    const operations = [...this.#deferred, ...last]
+    const operations = [...this.#pending.starts, ...last]
     const isLeaving = this.isMisplaced || isDraining() || scope.cancelled
-    const shown = this.#shown
+    const { shown } = this.#pending
     const advance = { operations, isBusy: this.#runner?.isBusy === true, isLeaving, spentRecords, shown }
     const isCommitted = await calls.call(this.ref, '$advance', this.#fence, advance)
     if (!isCommitted) this.#stop()
-    this.#deferred = []
-    if (this.#shown === shown) this.#shown = undefined
+    this.#pending.clearStarts()
+    this.#pending.clearShown(shown)
     this.isMisplaced = false
     this.#fence = { id: this.#fence.id, progress: this.#fence.progress + 1 }
     this.#endSuspectTurn?.()

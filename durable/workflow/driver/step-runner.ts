@@ -9,6 +9,7 @@ import { mayBegin } from '../row/operations.ts'
 import { type Run, waitsOf } from '../format/run.ts'
 import { hasFailed, type GroupStep, type StepGroup } from '../replay/step-group.ts'
 import { StepAttempt, type StepCode, type StepContext } from '../replay/step.ts'
+import type { DeferredStep } from './pending-commit.ts'
 
 /** The steps of one run that run at once. The others wait for their turn. @limit Workflows */
 const MAX_STEPS_AT_ONCE = 100
@@ -18,11 +19,6 @@ const MAX_OPEN_STEPS = 500
 const MAX_COMMIT_BYTES = 4 * 1024 * 1024
 /** A larger result is committed at once, because a held one may be decoded twice. */
 const MAX_DEFERRED_RESULT_BYTES = 1_000
-
-export interface DeferredStep {
-  readonly operation: StepOperation
-  readonly spentRecords: readonly string[]
-}
 
 /** What a group needs of its driver. Each promise rejects if the run cannot go on here. */
 export interface RunnerHost extends Omit<StepContext, 'run' | 'group'> {
