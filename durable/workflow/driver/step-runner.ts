@@ -197,8 +197,10 @@ export class StepRunner {
       isInGroup,
     }))
     if (!this.#host.hasOrderMark()) {
+      // After a wave of several steps, the answer must take a turn of the event loop, as it does in a replay.
+      const mayDefer = !isInGroup && !this.#group.lastWave.hasBranches
       if (this.#needsOrderMark(updates)) operations[0] = { ...operations[0]!, addsOrderMark: true }
-      else if (!isInGroup && !this.#group.followsBranches && this.#deferStep(updates[0]!, operations[0]!)) return
+      else if (mayDefer && this.#deferStep(updates[0]!, operations[0]!)) return
     }
     await this.#host.commit(
       operations,

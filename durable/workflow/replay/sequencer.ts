@@ -193,7 +193,7 @@ export class Sequencer {
     this.#steps.hasFunctionThrown = true
     do {
       await this.#shieldClosed.until(() => this.#openShields === 0)
-      if (this.#steps.group?.isUnderWay !== true) await this.#steps.untilNoMoreSteps()
+      if (this.#steps.group?.phase !== 'running') await this.#steps.untilNoMoreSteps()
     } while (this.#openShields > 0)
   }
 

@@ -1,8 +1,55 @@
+// A group of steps, and the phases in which it settles. steps.ts takes each group through them.
+//
+// To *answer* a step is to settle the promise that `flow.step` has returned. A *group* is the steps that the workflow's code
+// calls before any of them is answered, as in a `Promise.all`. Each step commits when it ends, but the answers wait until all
+// have ended, and then come as one *wave*. So the code sees the same order in a replay, where all results are there at once.
+// A *branch* is one of the code's concurrent chains of awaits. The steps that the branches call next form the next group.
+//
+// The phases come in this order. A group skips each phase that it does not need: see `NEEDS_PHASE`.
+//
+//   phase      purpose                                                        lasts
+//   opened     earlier starts and cancels of children go first                until they have ended
+//   yielding   each branch takes the last wave, and calls a step or throws    all microtasks, or one turn after a failure
+//   aligning   in a replay, branches get as far as they did while steps ran   one turn
+//   gathering  in a replay, the code calls the rest of the stored group       until all are called, or a timeout
+//   matching   in a replay, new steps get their values from `changes.added`   microtasks, or for ever after a mismatch
+//   running    driver/step-runner.ts runs the steps that lack a result        until all have a result
+//   answering  the code gets the wave, and no further step can join           microtasks
+//
+// *Turn* means a turn of the event loop. These waits decide which steps share a group, and how steps of one name are numbered.
+// Stored runs replay by those numbers: do not add or remove a wait, not even an `await`.
 import { Condition } from '../../../node/async/condition.ts'
 import type { OperationResult } from '../format/journal.ts'
 import type { StepOperation } from '../format/operation-types.ts'
 import { type GroupMark, RUN_SCOPE } from '../format/run.ts'
+import type { Replay } from './replay.ts'
 import type { StepCode } from './step.ts'
+
+type Phase = 'opened' | 'yielding' | 'aligning' | 'gathering' | 'matching' | 'running' | 'answering'
+type LaterPhase = Exclude<Phase, 'opened'>
+
+/** Each condition is checked only when its phase is next, because steps join the group meanwhile. */
+const NEEDS_PHASE: Readonly<Record<LaterPhase, (group: StepGroup, replay: Replay) => boolean>> = {
+  // Stored steps from before the order mark replay without this phase, as in release 0.6.0.
+  yielding: ({ hasEnded, lastWave, steps }) => !hasEnded || lastWave.isAfterOrderMark || steps.some(isAfterOrderMark),
+  // A new step needs the turn too, because changed code may call it just before the stored steps.
+  aligning: ({ hasEnded, lastWave }, replay) => (hasEnded ? lastWave.hasBranches : replay.forbidsNewSteps),
+  gathering: ({ steps }, replay) => !replay.isGathered(steps.length),
+  matching: (group, replay) => replay.forbidsNewSteps && group.needsResults,
+  running: (group, replay) => !replay.forbidsNewSteps && group.needsResults,
+  answering: ({ isAbandoned }) => !isAbandoned,
+}
+
+/** What the next group must know of a wave. */
+export interface WaveSummary {
+  /** Whether the wave's group had several steps. */
+  readonly hasBranches: boolean
+  readonly hasFailure: boolean
+  /** Whether one of the failures is a `Cancelled`. */
+  readonly isCancelled: boolean
+  /** Also set once the function's error has cancelled steps. Such steps are not stored, but follow the same rules. */
+  readonly isAfterOrderMark: boolean
+}
 
 /** One call of `flow.step`. */
 export interface GroupStep {
@@ -10,6 +57,7 @@ export interface GroupStep {
   readonly code: StepCode
   /** Gives the code the step's result. */
   readonly answer: (result: OperationResult) => void
+  /** Set when the step has ended. A replayed step has its result from the start. */
   result: OperationResult | undefined
 }
 
@@ -21,37 +69,47 @@ export function isShielded({ operation }: GroupStep): boolean {
   return operation.scopes[0] !== RUN_SCOPE
 }
 
-/** The steps that the code has called before any of them was answered. A step by itself is a group of one. */
+/**
+ * Whether a step was stored after the journal's `ORDER_MARK`. Steps before that entry are answered as in release 0.6.0. The
+ * driver stores the entry with the first group whose order would differ, such as a race or a failure among several steps.
+ */
+export function isAfterOrderMark({ result }: GroupStep): boolean {
+  return result?.position !== undefined
+}
+
+/** A step by itself is a group of one. */
 export class StepGroup {
-  /** In the order of the calls. More can join until all have ended. */
+  /** In the order of the calls. */
   readonly steps: GroupStep[] = []
   /** Notified when a step joins or ends, and when the group is abandoned. */
   readonly changed = new Condition()
-  /** Set if the code will not use the results. No further attempt then begins. */
+  /** The wave before this group. */
+  readonly lastWave: WaveSummary
+  phase: Phase = 'opened'
+  /** Set, in any phase, if the code will not use the results. No further attempt then begins. */
   isAbandoned = false
-  /** Set once it has begun to run. */
-  isUnderWay = false
-  /** Set if a shield waits for it, and release 0.6.0 would begin that shield at another point. */
+  /** Set if a shield waits for this group, and release 0.6.0 would begin that shield at another point. */
   holdsShield = false
-  /** Set after a group of several. Its answers must then take a turn of the event loop, as they do in a replay. */
-  followsBranches = false
-  /** Both by `performance.now()`. */
+  /** When the first and the last step were called, by `performance.now()`. */
   readonly #firstAt = performance.now()
   #lastAt = 0
+  readonly #replay: Replay
   readonly #isRacing: () => boolean
   #isRace = false
 
-  constructor(isRacing: () => boolean) {
+  constructor(lastWave: WaveSummary, replay: Replay, isRacing: () => boolean) {
+    this.lastWave = lastWave
+    this.#replay = replay
     this.#isRacing = isRacing
   }
 
-  /** Whether a race has been open at the end of one of its steps. They are then answered in the order of their ends. */
+  /** Whether a race was open when any of the steps ended. The steps are then answered in the order of their ends. */
   get isRace(): boolean {
     this.#isRace ||= this.#isRacing()
     return this.#isRace
   }
 
-  /** What a replay must know to gather the same steps. A step by itself needs none. */
+  /** Stored with each step, so that a replay can gather the same group. A single step needs no mark. */
   get mark(): GroupMark | undefined {
     const { steps } = this
     if (steps.length === 1) return undefined
@@ -61,6 +119,17 @@ export class StepGroup {
 
   get hasEnded(): boolean {
     return this.steps.every(({ result }) => result !== undefined)
+  }
+
+  get needsResults(): boolean {
+    return !this.hasEnded && !this.isAbandoned
+  }
+
+  /** Moves on to a phase. Returns false if the group skips that phase. */
+  tryEnter(phase: LaterPhase): boolean {
+    const isNeeded = NEEDS_PHASE[phase](this, this.#replay)
+    if (isNeeded) this.phase = phase
+    return isNeeded
   }
 
   add(step: GroupStep): void {

@@ -1,4 +1,13 @@
-// The code's side of a run's steps. It forms groups, and answers their steps in an order that every replay repeats.
+// Forms groups of the steps that a workflow's code calls, and answers them in an order that every replay repeats. Read
+// step-group.ts first: it has the terms and the phases.
+//
+//   wave                       order of its answers
+//   without a failure or race  as the steps were called
+//   with a failure             the successes that ended before the first failure, the failures, the other successes
+//   in a race                  one at a time, as the steps ended
+//   before the order mark      the successes as they were called. Failures beside them are held, as in release 0.6.0.
+//
+// A *held* failure or `flow.shield` waits for the other branches: usually until a turn has brought no further step.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { Cancelled } from '../../../node/errors/errors.ts'
@@ -8,7 +17,7 @@ import { HeldShields } from './held-shields.ts'
 import type { OperationResult } from '../format/journal.ts'
 import { afterMicrotasks, type DecidedRace, type PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
-import { hasFailed, isShielded, type GroupStep, StepGroup } from './step-group.ts'
+import { type GroupStep, hasFailed, isAfterOrderMark, isShielded, StepGroup, type WaveSummary } from './step-group.ts'
 
 /** A replay waits this long for the rest of a stored group, and twice the time that its calls first took. @limit Internal */
 const GATHER_MS = 1_000
@@ -48,8 +57,9 @@ export class Steps {
   /** Release 0.6.0 threw a failure only when no branch had a further step. Its stored waves still do. */
   readonly #heldFailures: GroupStep[] = []
   #heldShields = new HeldShields()
-  #gatherMs = GATHER_MS
-  #lastWave = { hasBranches: false, hasFailure: false, isCancelled: false, isAfterOrderMark: false }
+  /** Set once gathering has timed out, which means that changed code has taken a stored group apart. */
+  #hasSplitGroup = false
+  #lastWave: WaveSummary = { hasBranches: false, hasFailure: false, isCancelled: false, isAfterOrderMark: false }
   #holdsNewShields = false
   #cancelledWaves = 0
   /** Counts the waits for a quiet turn, of which only the last acts. */
@@ -110,42 +120,41 @@ export class Steps {
   }
 
   #openGroup(): StepGroup {
-    const group = new StepGroup(() => this.#watch.isRacing)
-    group.followsBranches = this.#lastWave.hasBranches
+    const group = new StepGroup(this.#lastWave, this.#replay, () => this.#watch.isRacing)
     this.group = group
     this.ended = this.#watch.outside(() => this.#settle(group))
     return group
   }
 
   /** Shields that begin side by side do not wait for each other. Neither does one that release 0.6.0 has begun at once. */
-  #shieldWouldOvertake({ steps, isUnderWay }: StepGroup): boolean {
-    if (isUnderWay) return true
+  #shieldWouldOvertake({ steps, phase }: StepGroup): boolean {
+    if (phase === 'running') return true
     const isOld = this.#replay.isBeforeOrderMark || steps.some((step) => step.result !== undefined && !isAfterOrderMark(step))
     return !isOld && (this.#watch.followsJoin || !steps.every(isShielded))
   }
 
+  /** Takes a group through the phases that step-group.ts lists. */
   async #settle(group: StepGroup): Promise<void> {
     await this.#host.untilEarlierOperations()
-    if (!group.hasEnded || this.#lastWave.isAfterOrderMark || group.steps.some(isAfterOrderMark)) await this.#yieldToCode(group)
-    // Other branches get as far as they did while the steps ran. Changed code may ask for a new step before the stored ones.
-    if (group.hasEnded ? this.#lastWave.hasBranches : this.#replay.forbidsNewSteps) await nextTurn()
-    if (!this.#replay.isGathered(group.steps.length)) await this.#gather(group)
-    if (this.#gatherMs === 0) await this.#refuseSplitRace(group)
+    if (group.tryEnter('yielding')) await this.#yieldToCode(group)
+    if (group.tryEnter('aligning')) await nextTurn()
+    if (group.tryEnter('gathering')) await this.#gather(group)
+    if (this.#hasSplitGroup) await this.#refuseSplitRace(group)
     this.#replay.closeGroup(group.steps.length)
     if (this.hasFunctionThrown) this.#cancel(group)
-    if (this.#replay.replacements !== undefined && !this.#replay.forbidsNewSteps)
-      for (const step of group.steps) step.result ??= this.#host.skipReplacement(step.operation)
-    if (!this.#replay.forbidsNewSteps) while (!group.hasEnded && !group.isAbandoned) await this.#run(group)
-    else if (!group.hasEnded && !group.isAbandoned) await this.#matchChanges(group)
-    if (!group.isAbandoned) this.#endWave(group)
+    this.#skipReplacements(group)
+    if (group.tryEnter('matching')) await this.#matchChanges(group)
+    else while (group.tryEnter('running')) await this.#run(group)
+    if (group.tryEnter('answering')) this.#answerWave(group)
   }
 
-  /** Waits until each branch has called its next step or has thrown. No step may begin while a failure is result the function. */
+  /** Waits until each branch has called its next step or has thrown. No step may begin while a failure is ending the function. */
   async #yieldToCode(group: StepGroup): Promise<void> {
+    const { lastWave } = group
     await this.answering
-    await (this.#lastWave.hasFailure ? nextTurn() : afterMicrotasks())
+    await (lastWave.hasFailure ? nextTurn() : afterMicrotasks())
     // After a cancel, only the steps of shields have effects.
-    const hasNoEffect = this.#lastWave.isCancelled && this.#lastWave.isAfterOrderMark && !group.steps.some(isShielded)
+    const hasNoEffect = lastWave.isCancelled && lastWave.isAfterOrderMark && !group.steps.some(isShielded)
     const isShieldRacing = group.holdsShield && this.#watch.isRacing && this.#hasShieldInBranch
     if (!hasNoEffect && !isShieldRacing) return
     this.#releaseNext()
@@ -160,8 +169,13 @@ export class Steps {
     if (cancelled.length > 0) this.#cancelledWaves += 1
   }
 
+  /** Keeps an added step from repeating the effect of a removed step. See replacements.ts. */
+  #skipReplacements({ steps }: StepGroup): void {
+    if (this.#replay.replacements === undefined || this.#replay.forbidsNewSteps) return
+    for (const step of steps) step.result ??= this.#host.skipReplacement(step.operation)
+  }
+
   async #run(group: StepGroup): Promise<void> {
-    group.isUnderWay = true
     group.holdsShield ||= this.#hasShieldInBranch
     await this.#host.run(group)
   }
@@ -169,9 +183,10 @@ export class Steps {
   /** Waits until the code has asked for all steps of a stored group. Otherwise steps of one name could swap their results. */
   async #gather(group: StepGroup): Promise<void> {
     const isGathered = (): boolean => group.isAbandoned || this.#replay.isGathered(group.steps.length)
-    await waitAtMost(this.#gatherMs + 2 * this.#replay.gatheringMs, group.changed.until(isGathered))
-    // The code no longer calls them together, and may have thousands of such groups.
-    if (!isGathered()) this.#gatherMs = 0
+    // Code that has split one group may have split thousands, so only the first gets the full wait.
+    const marginMs = this.#hasSplitGroup ? 0 : GATHER_MS
+    await waitAtMost(marginMs + 2 * this.#replay.gatheringMs, group.changed.until(isGathered))
+    if (!isGathered()) this.#hasSplitGroup = true
   }
 
   async #refuseSplitRace({ steps }: StepGroup): Promise<void> {
@@ -190,47 +205,47 @@ export class Steps {
       await this.#host.replayMismatch(this.#replay.describeMismatch('step', steps[0]!.operation.id))
   }
 
-  #endWave({ steps }: StepGroup): void {
+  /** Ends a group, and answers its steps. A step that `matching` has left without a result moves to the next group. */
+  #answerWave({ steps }: StepGroup): void {
     const wave = steps.filter(({ result }) => result !== undefined)
-    const last = {
-      hasBranches: steps.length > 1,
-      hasFailure: this.#heldFailures.length > 0 || wave.some(hasFailed),
-      isCancelled: [...this.#heldFailures, ...wave].some(({ result }) => result!.error instanceof Cancelled),
-      isAfterOrderMark: this.#cancelledWaves > 0 || wave.some(isAfterOrderMark),
-    }
-    const mayHaveOthers = last.hasBranches || last.hasFailure
     this.group = undefined
-    this.#lastWave = last
-    this.#watch.mayHaveStragglers ||= last.hasBranches && last.hasFailure
-    this.#holdsNewShields = last.isAfterOrderMark ? mayHaveOthers || this.#holdsAny : mayHaveOthers && !last.isCancelled
+    this.#recordWave(wave, steps.length > 1)
     for (const step of steps) {
       if (step.result === undefined) this.add(step)
       else this.#host.onResult(step.result)
     }
-    if (last.isAfterOrderMark && this.#hasShieldInBranch) {
-      // A wait in such a shield must let the other branches finish.
-      this.#watch.mayHaveStragglers = true
-      this.#heldShields.countWave()
-    }
-    if (last.isAfterOrderMark) this.answering = this.#answerInParts([...this.#heldFailures.splice(0), ...wave])
-    else this.#answerBeforeOrderMark(wave)
+    if (this.#lastWave.isAfterOrderMark) {
+      this.#countWaveForShields()
+      this.answering = this.#answerInParts([...this.#heldFailures.splice(0), ...wave])
+    } else this.#answerBeforeOrderMark(wave)
     if (this.#holdsAny) void this.#releaseUnlessStepsFollow()
   }
 
-  /**
-   * Answers a failure ahead of the successes that ended after it. Earlier ones go first, as in plain code, because a `catch`
-   * may undo only what it knows to have succeeded.
-   */
+  /** Records what the steps and shields that follow a wave must wait for. */
+  #recordWave(wave: readonly GroupStep[], hasBranches: boolean): void {
+    const failures = [...this.#heldFailures, ...wave.filter(hasFailed)]
+    const hasFailure = failures.length > 0
+    const isCancelled = failures.some(({ result }) => result!.error instanceof Cancelled)
+    const isAfterMark = this.#cancelledWaves > 0 || wave.some(isAfterOrderMark)
+    const mayHaveOtherBranches = hasBranches || hasFailure
+    this.#lastWave = { hasBranches, hasFailure, isCancelled, isAfterOrderMark: isAfterMark }
+    this.#watch.mayHaveStragglers ||= hasBranches && hasFailure
+    this.#holdsNewShields = isAfterMark ? mayHaveOtherBranches || this.#holdsAny : mayHaveOtherBranches && !isCancelled
+  }
+
+  #countWaveForShields(): void {
+    if (!this.#hasShieldInBranch) return
+    // The shield will begin beside other branches. A sleep or another wait inside it must let those branches finish first.
+    this.#watch.mayHaveStragglers = true
+    this.#heldShields.countWave()
+  }
+
+  /** Answers a wave after the order mark. The code reacts to each part before it gets the next. */
   async #answerInParts(wave: readonly GroupStep[]): Promise<void> {
     for (const step of wave) this.#host.onAnswer(step)
     const byEnd = wave.toSorted((a, b) => (a.result!.position ?? 0) - (b.result!.position ?? 0))
     if (wave.some(isInRace)) await this.#answerRace(byEnd)
-    else {
-      const failures = byEnd.filter(hasFailed)
-      const earlier = new Set(failures.length === 0 ? wave : byEnd.slice(0, byEnd.indexOf(failures[0]!)))
-      await this.#answerPart(wave.filter((step) => earlier.has(step)))
-      await this.#answerPart([...failures, ...wave.filter((step) => !earlier.has(step) && !hasFailed(step))])
-    }
+    else for (const part of splitAtFailure(wave, byEnd)) await this.#answerPart(part)
     // A shield decides what to undo, so it comes after the answers.
     if (this.#heldShields.releaseDue()) {
       this.#watch.recordAnswer()
@@ -305,9 +320,15 @@ export class Steps {
   }
 }
 
-/** Whether a step has ended after the journal's order mark. */
-function isAfterOrderMark({ result }: GroupStep): boolean {
-  return result?.position !== undefined
+/**
+ * Splits a wave into the successes that ended before its first failure, and the rest with the failures in front. Successes keep
+ * the order of their calls. The earlier successes go first, because a `catch` can undo only what it knows to have succeeded.
+ */
+function splitAtFailure(byCall: readonly GroupStep[], byEnd: readonly GroupStep[]): [GroupStep[], GroupStep[]] {
+  const failures = byEnd.filter(hasFailed)
+  const earlier = new Set(failures.length === 0 ? byCall : byEnd.slice(0, byEnd.indexOf(failures[0]!)))
+  const later = byCall.filter((step) => !earlier.has(step) && !hasFailed(step))
+  return [byCall.filter((step) => earlier.has(step)), [...failures, ...later]]
 }
 
 function isInRace({ result }: GroupStep): boolean {
