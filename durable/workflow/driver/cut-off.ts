@@ -20,7 +20,7 @@ export interface CutOffOptions {
 /** Runs until the actor is cancelled. */
 export function abortStepsWhenCutOff(options: CutOffOptions): void {
   const { runtime, drivers, workflows } = options
-  /** By workflow, since when by `performance.now()`. */
+  /** For each workflow, since when this replica has been cut off, by `performance.now()`. */
   const cutOff = new Map<string, number>()
   const check = (workflow: string): void => {
     if (!isCutOff(options, workflow)) return void cutOff.delete(workflow)
@@ -38,7 +38,10 @@ export function abortStepsWhenCutOff(options: CutOffOptions): void {
   task.runAfter(CHECK_MS)
 }
 
-/** If every replica answers and none has the store, no run can be taken over. Long steps then outlast the outage. */
+/**
+ * Whether this replica lacks the store while another may have it. If all replicas answer and all lack the store, no run can
+ * be taken over, so long steps may continue through the outage.
+ */
 function isCutOff({ runtime, directory, liveness }: CutOffOptions, workflow: string): boolean {
   if (!liveness.heartbeat.isLate) return false
   const replicas = directory.replicasOf(workflow)

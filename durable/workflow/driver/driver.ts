@@ -1,4 +1,5 @@
-// Runs the function of one run on this replica, without holding the run's key. So a cancel never waits for a step.
+// Runs the function of one run on this replica, and carries out its effects: steps, waits, starts of children and its end.
+// The driver does not hold the lock of the run's key meanwhile, so a cancel never waits for a step.
 import { setTimeout as delay } from 'node:timers/promises'
 import { areaLog } from '../../../node/actor/log.ts'
 import { warnRarely } from '../../../node/actor/warn-rarely.ts'
@@ -33,17 +34,17 @@ import type { StepAttempt } from '../replay/step.ts'
 import { isSuspect, type Suspects } from '../format/suspects.ts'
 import type { TestHooks } from './test-hooks.ts'
 
-/** Records of calls that one commit deletes. */
+/** The records of a step's calls to entities that one commit deletes. */
 const MAX_SPENT_RECORDS = 5_000
 /** A function that waits for this long outside its operations gets a warning. @limit Internal */
 const STALLED_CODE_MS = 10_000
 const MAX_PROBLEM_LENGTH = 2_000
-/** Shared, because a stack for each would be much of a short run's cost. */
+/** All drivers share this error, because capturing a stack would be much of a short run's cost. */
 const DRIVER_ENDED = new Cancelled('its workflow', 'the run has ended, or goes on elsewhere')
 
 /** What the drivers of one replica share. */
 export interface DriverContext {
-  /** The actor's. */
+  /** The actor's scope. */
   readonly scope: CancelScope
   readonly calls: LocalCalls
   readonly replica: () => ReplicaId
@@ -52,7 +53,7 @@ export interface DriverContext {
   readonly suspects: Suspects
   readonly isDraining: () => boolean
   readonly workerOf: (kind: Kind) => Worker
-  /** Keeps to `perReplica` also while a step that has lost its slot is still ending. */
+  /** Each active driver holds a permit. This enforces `perReplica` even while a step that has lost its slot is still ending. */
   readonly permitsOf: (kind: Kind) => Semaphore
   readonly onIdle: (driver: Driver, isIdle: boolean) => void
   readonly onEnd: (kind: Kind, status: Finish['status']) => void
@@ -66,9 +67,9 @@ export class Driver implements Effects {
   readonly emissions: Emissions
   /** Set to move the run to its key's usual replica after the current operation. */
   isMisplaced = false
-  /** Set if it could not even record why it has ended. A new driver would fail in the same way at once. */
+  /** Set if the driver could not even store why it has ended. A new driver would fail in the same way at once. */
   hasFailed = false
-  /** It commits nothing before this time of `performance.now()`. */
+  /** The driver commits no operation before this time, by `performance.now()`. */
   nextCommitAt = 0
   readonly #context: DriverContext
   readonly #scope: CancelScope
@@ -76,7 +77,7 @@ export class Driver implements Effects {
   readonly #pending: PendingCommit
   readonly #runnerHost: RunnerHost
   readonly #changed = new Condition()
-  /** As this replica has last committed it. */
+  /** The run's row, as this replica has last committed it. */
   #run: Run
   /** When that commit was sent, by `performance.now()`. */
   #confirmedAt = -Infinity
@@ -87,10 +88,10 @@ export class Driver implements Effects {
   #runner: StepRunner | undefined
   /** Set when the code does not fit the run, or has made a mistake. */
   #problem: string | undefined
-  /** Set for a suspect. It lets the next one run. */
+  /** Set if the run is suspected of crashing its replicas. Lets the next suspect run. */
   #endSuspectTurn: (() => void) | undefined
   #hasWarnedOfStuck = false
-  /** Since when the code has had no effect under way, by `performance.now()`. */
+  /** By `performance.now()`. It is Infinity during an effect, and after the warning of a stall. */
   #effectEndedAt = Infinity
 
   constructor(context: DriverContext, ref: RunRef, run: Run, emissions: Emissions) {
@@ -163,7 +164,10 @@ export class Driver implements Effects {
     }
   }
 
-  /** A dropped function never releases a lock that it holds, so a later one can wait for ever. */
+  /**
+   * Warns if the code waits for long outside its operations. It may be waiting for a lock that another run's function held
+   * when that function was dropped from memory. Nothing releases such a lock.
+   */
   warnIfStalled(): void {
     if (performance.now() - this.#effectEndedAt < STALLED_CODE_MS) return
     this.#effectEndedAt = Infinity
@@ -251,7 +255,7 @@ export class Driver implements Effects {
     void new Execution(this.ref.kind, this.ref.key, this.#run, this.#journal, this).run()
   }
 
-  /** In a test mesh, it leaves the run to a new driver after a wait, as if that wait had been long. */
+  /** In a test mesh, ends the driver after a wait, so that the run replays as it would after a long wait. */
   #replayInTest(id: string): void {
     if (this.#problem === undefined && this.#context.testHooks?.replaysAfter(this.ref, this.#run, id)) this.#stop()
   }
@@ -313,7 +317,7 @@ export class Driver implements Effects {
     await this.#catchUp()
   }
 
-  /** Waits until no other suspect runs here, and stores that this one does. A cancelled run need not wait. */
+  /** Waits until no other suspect runs here, and stores that this run has its turn. A cancelled run need not wait. */
   async #takeSuspectTurn(): Promise<void> {
     const wait = new CancelScope(this.#scope)
     void this.#changed.until(() => this.#run.cancel !== undefined).then(() => wait.cancel())
@@ -343,7 +347,7 @@ export class Driver implements Effects {
     if (isSuspect(this.#run)) this.#stop()
   }
 
-  /** Keeps a step's success for a turn of the event loop, so that it can share a commit with the run's end. */
+  /** Defers a step's commit for a turn of the event loop, so that the run's end can share it. Returns false if it cannot wait. */
   #deferStep(step: DeferredStep): boolean {
     if (this.#run.nurseries.length > 0 || this.#scope.cancelled || step.spentRecords.length > MAX_SPENT_RECORDS)
       return false
@@ -354,7 +358,7 @@ export class Driver implements Effects {
     return true
   }
 
-  /** Repeats an operation, with the run's waits in between, until the journal has its end. */
+  /** Commits an operation, and again each time that the run wakes, until the journal has the operation's result. */
   async #complete(operation: Operation): Promise<OperationResult> {
     for (;;) {
       await this.#commitWhenAssigned([operation])
@@ -385,13 +389,14 @@ export class Driver implements Effects {
     await this.#commit(last)
   }
 
-  /** Cancels and awaits the children of nurseries that the code is not in, as after it has been changed. */
+  /** Cancels and awaits the children of open nurseries that changed code no longer enters. @param nurseries those that the code is in */
   async #closeRemovedNurseries(nurseries: readonly string[]): Promise<void> {
     const removed = this.#run.nurseries.filter(({ id }) => !nurseries.includes(id))
     for (const { id } of removed.toReversed())
       await this.#complete({ type: 'join', id: joinId(id), scopes: [], nursery: id, hasFailed: true })
   }
 
+  /** Commits the deferred starts and then `last`, in one transaction. Stops if the driver is fenced out. */
   async #commit(last: Advance['operations'], spentRecords: readonly string[] = []): Promise<void> {
     const { calls, scope, isDraining } = this.#context
     const gapMs = this.nextCommitAt - performance.now()
@@ -420,8 +425,8 @@ export class Driver implements Effects {
   }
 
   /**
-   * Waits until the run is this replica's and has a permit. Meanwhile its function stays in memory for a while, which spares
-   * a replay if it goes on here soon.
+   * Waits until the run is this replica's and has a permit. Meanwhile the function stays in memory for a while, which saves
+   * a replay if the run continues here soon.
    */
   async #untilAssigned(): Promise<void> {
     const { onIdle, permitsOf, heartbeat } = this.#context
@@ -451,6 +456,7 @@ export class Driver implements Effects {
     this.#hasPermit = false
   }
 
+  /** Leaves the run to a replica with other code. Without such a replica, the run becomes stuck. */
   async #giveUp(problem: string): Promise<never> {
     const text = withoutHiddenValues(problem).slice(0, MAX_PROBLEM_LENGTH).toWellFormed()
     const isStuck = await this.#context.calls.call(this.ref, '$misfit', this.#fence, text)
@@ -458,7 +464,7 @@ export class Driver implements Effects {
     return this.#stop()
   }
 
-  /** Counts the end, and logs the error of a topmost run, for which nobody may be waiting. A child's goes to its parent. */
+  /** Counts the run's end, and stops. Logs the error of a run without a parent, because nobody may be awaiting its result. */
   #stopAtEnd(status: EndedStatus): never {
     const run = this.#run
     this.#context.onEnd(this.ref.kind, run.status === 'failed' ? 'failed' : status)

@@ -1,4 +1,4 @@
-// The drivers of one replica. Only a commit here starts one, so none ever begins from an outdated row.
+// The drivers of one replica. Only a commit on this replica starts a driver, so no driver begins from an outdated row.
 import { groupOfKind } from '../../../discovery/records/overflow.ts'
 import { warnRarely } from '../../../node/actor/warn-rarely.ts'
 import type { BackgroundTask } from '../../../node/async/background-task.ts'
@@ -28,11 +28,11 @@ const MAX_IDLE_RUNS = 1_000
 const IDLE_RUN_MS = 10_000
 /** How often running steps are checked for a cancel of which no notice has come. */
 const STEP_POLL_MS = 500
-/** Runs of this replica's own keys that one poll checks. Their cancels are committed here, so the others can wait their turn. */
+/** How many runs of this replica's own keys one poll checks. The rest can wait, because their cancels usually commit here. */
 const POLLED_OWN_RUNS = 250
-/** A run moves to its key's usual replica after this many polls. By then a probe has shown whether that one answers. */
+/** A run moves to its key's usual replica after this many polls. By then a probe has shown whether that replica answers. */
 const MISPLACED_POLLS = 6
-/** It is longer than a caller's first pauses between its attempts. */
+/** The pause of `delayCommits`. It is longer than a caller's first backoffs, so that a retry falls into it. */
 const COMMIT_GAP_MS = 100
 
 export interface DriversOptions {
@@ -42,7 +42,7 @@ export interface DriversOptions {
   readonly now: () => number
   readonly heartbeat: Heartbeat
   readonly workerOf: DriverContext['workerOf']
-  /** Whether a key's calls usually come to this replica. If not, it probes the one that they go to. */
+  /** Whether this replica is the key's usual replica. If not, the call also probes the usual replica. */
   readonly isOwn: (ref: RunRef) => boolean
 }
 
@@ -54,7 +54,7 @@ export class Drivers {
   readonly #log: RetryLog
   /** By path. The first has been polled longest ago. */
   readonly #drivers = new Map<string, Driver>()
-  /** Since when, by `performance.now()`. */
+  /** The drivers that wait for their run to be assigned here again, and since when by `performance.now()`. */
   readonly #idle = new Map<Driver, number>()
   readonly #misplacedPolls = new WeakMap<Driver, number>()
   /** By path. */
@@ -164,7 +164,7 @@ export class Drivers {
     this.#drivers.set(ref.path, driver)
     if (!this.#isPolling) this.#polls.runAfter(STEP_POLL_MS)
     this.#isPolling = true
-    // Not within the commit, nor in the scope and trace of the call that has made it.
+    // The driver must run neither inside the commit, nor in the scope and trace of the call that has committed.
     void outsideScopes(async () => await this.#context.scope.run(async () => await this.#drive(driver))).finally(
       release,
     )
@@ -186,7 +186,10 @@ export class Drivers {
     this.#changed.notify()
   }
 
-  /** Finds the next driver for a run whose own has ended here. After a crash it does not: that must count, because the run may have caused it. */
+  /**
+   * Finds another driver for a run whose driver has ended here. A crashing actor skips this, so that the takeover counts the
+   * crash against the run, which may have caused it.
+   */
   async #handOver({ ref, fence, hasFailed }: Driver): Promise<void> {
     const { calls, runtime } = this.#options
     const { reason } = runtime.scope
@@ -220,8 +223,8 @@ export class Drivers {
   }
 
   /**
-   * Finds out whether a driver is at its key's usual replica, and asks it to move there after some polls. Otherwise its
-   * commits, step after step, would get all those of the usual replica refused.
+   * Finds out whether a driver is at its key's usual replica, and asks it to move there after some polls. Otherwise the
+   * usual replica's writes to the run would keep conflicting with the driver's commits.
    */
   #checkPlacement(driver: Driver): 'own' | 'misplaced' {
     const isOwn = this.#options.isOwn(driver.ref)

@@ -24,16 +24,16 @@ export interface FollowerOptions {
   readonly drivers: Drivers
   readonly ref: RunRef
   readonly user: string | undefined
-  /** Set if another replica asks. This one then gives only its own values. */
+  /** Set if another replica is the caller. The follower then yields only values that are emitted here. */
   readonly isForwarded: boolean
 }
 
-/** Each item is an encoded value, and the last is null if the run has ended. Without that, the caller asks again. */
+/** Each reply has an encoded value, or null when the run has ended. If the stream ends without null, the caller asks again. */
 export class Follower {
   readonly #options: FollowerOptions
   #run: Run | undefined
   #end: Refusal | null | undefined
-  /** Cancelled when the driver that it forwards from is no longer the run's. */
+  /** The replica whose values are being forwarded. The scope is cancelled when the run gets another driver. */
   #forwarding: { readonly peerId: string; readonly scope: CancelScope } | undefined
 
   constructor(options: FollowerOptions) {
@@ -120,7 +120,7 @@ export class Follower {
     this.#forwarding = { peerId, scope }
     try {
       const portal = record && runtime.rpc.portal({ name: record.name, id: peerId, addresses: record.addrs })
-      // The user was checked here, and this scope has none.
+      // This replica has checked the user's access, so the request goes out in a scope without a user.
       const replies = portal && scope.run(() => portal.stream(`${ref.kind.name}#${FOLLOW}`, [ref.key, true]))
       for await (const reply of (replies ?? []) as AsyncIterable<Reply>) {
         if (!isAnswer(reply) || reply[0] === null) break

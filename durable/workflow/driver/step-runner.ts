@@ -1,4 +1,5 @@
-// The driver's side of a group of steps: it runs their attempts, and commits each result when it is there.
+// The phase `running` of a group (replay/step-group.ts): runs the attempts of its steps, and commits each result as it
+// comes.
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { startTimer } from '../../../node/scopes/clock.ts'
 import { MAX_TIMEOUT_MS } from '../../../node/scopes/timeouts.ts'
@@ -13,16 +14,19 @@ import type { DeferredStep } from './pending-commit.ts'
 
 /** The steps of one run that run at once. The others wait for their turn. @limit Workflows */
 const MAX_STEPS_AT_ONCE = 100
-/** No further step begins while so many of a run's are running or wait for a retry, because its row lists those. @limit Internal */
+/**
+ * The steps of one run that are running or wait for a retry. Further steps wait, because the row lists all retries.
+ * @limit Internal
+ */
 const MAX_OPEN_STEPS = 500
-/** A commit ends with the result that passes this size. */
+/** A commit takes no further result once its results exceed this size. */
 const MAX_COMMIT_BYTES = 4 * 1024 * 1024
-/** A larger result is committed at once, because a held one may be decoded twice. */
+/** A larger result is committed at once, because a deferred result may be decoded twice. */
 const MAX_DEFERRED_RESULT_BYTES = 1_000
 
 /** What a group needs of its driver. Each promise rejects if the run cannot go on here. */
 export interface RunnerHost extends Omit<StepContext, 'run' | 'group'> {
-  /** As this replica has last committed it. */
+  /** The run's row, as this replica has last committed it. */
   readonly run: () => Run
   readonly isDraining: () => boolean
   readonly untilAssigned: () => Promise<void>
@@ -35,7 +39,7 @@ export interface RunnerHost extends Omit<StepContext, 'run' | 'group'> {
   readonly requeue: () => Promise<void>
   /** Returns true if the driver will commit a step's success, and the code may go on meanwhile. */
   readonly deferStep: (step: DeferredStep) => boolean
-  /** Commits, and reads what is new in the journal. @param spentRecords those of the calls of steps that have succeeded */
+  /** Commits, and reads what is new in the journal. @param spentRecords the call records of successful steps, to delete */
   readonly commit: (operations: readonly StepOperation[], spentRecords: readonly string[]) => Promise<void>
   /** Set in a test mesh. */
   readonly wrapStep: ((operation: StepOperation, code: StepCode) => StepCode) | undefined
@@ -43,7 +47,7 @@ export interface RunnerHost extends Omit<StepContext, 'run' | 'group'> {
   readonly takeEntry: (id: string) => OperationEntry | undefined
 }
 
-/** What to commit for a step. Without a result, the row refuses it, or makes the run wait for its retry. */
+/** What to commit for a step. Without a result, the commit fails a step that may not begin, or makes the run wait for its retry. */
 interface StepUpdate {
   readonly step: GroupStep
   readonly result?: StepResult
@@ -55,9 +59,9 @@ export class StepRunner {
   readonly attempts = new Set<StepAttempt>()
   readonly #group: StepGroup
   readonly #host: RunnerHost
-  /** The number of steps that it has looked at. */
+  /** How many of the group's steps the runner has looked at. */
   #seen = 0
-  /** Those of them that need an attempt, now or later. */
+  /** The steps that the runner has seen and that need an attempt, now or later. */
   #waiting: GroupStep[] = []
   readonly #updates: StepUpdate[] = []
   /** Set if the run must go back to its queue, once the running attempts have ended. */
@@ -83,7 +87,7 @@ export class StepRunner {
         if (this.#updates.length === 0 && this.attempts.size > 0) await this.#untilProgress()
         if (this.#fault !== undefined) throw this.#fault.error
         if (this.#updates.length > 0) await this.#commitUpdates()
-        // A step that joins now must wait for the commit of a held one, and so gets another runner.
+        // A step that joins now must wait for the deferred step's commit, and so gets another runner.
         if (this.#hasDeferred) return
       }
     } catch (error) {
@@ -110,7 +114,7 @@ export class StepRunner {
     const host = this.#host
     await host.untilAssigned()
     this.#mustRequeue = false
-    // An attempt may block the event loop, so each one needs the check.
+    // An attempt may block the event loop until the run is taken over, so ownership is checked before each.
     for (const step of this.#takeDue()) {
       while (!host.isConfirmed()) await host.confirm()
       if (this.#group.isAbandoned || host.scope.cancelled) return
@@ -165,7 +169,7 @@ export class StepRunner {
     this.attempts.add(attempt)
     try {
       const result = await (code.context?.run(() => attempt.run()) ?? attempt.run())
-      // An operator can still retry a step that has failed.
+      // A failed step keeps its call records, because an operator can still retry it.
       const hasSucceeded = result !== undefined && 'entry' in result && !result.hasFailed
       if (result !== undefined)
         this.#updates.push({ step, result, spentRecords: hasSucceeded ? attempt.calls.records : [] })

@@ -37,11 +37,11 @@ export interface SweeperOptions {
 export class Sweeper {
   readonly #options: SweeperOptions
   readonly #sweeps: BackgroundTask
-  /** Apart from the sweeps, because millions of runs may wait. */
+  /** A task of its own, so that waking millions of runs does not delay the sweeps. */
   readonly #wakeUps: BackgroundTask
   /** The workflows that wait for a search. */
   readonly #unswept = new Set<string>()
-  /** By workflow, a text that names its fit and its lost replicas. */
+  /** For each workflow, a text that names its usable and its lost replicas. A change of the text causes a search. */
   readonly #layouts = new Map<string, string>()
   /** Both by `performance.now()`. */
   #polledAt = Infinity
@@ -64,7 +64,7 @@ export class Sweeper {
     storeTask(runtime.scope, 'reading the heartbeats', HEARTBEAT_POLL_MS, async () => await this.#poll()).wake()
   }
 
-  /** Searches if a replica has fallen silent, answers again or is lost. The mesh has no event for those. */
+  /** Searches if a replica has fallen silent, answers again or is lost. The mesh has no event for these changes. */
   followReplicas(workflow: string): void {
     const { liveness, owners } = this.#options
     const lost = liveness.others.filter((replica) => liveness.silenceOf(workflow, replica) >= DRIVER_SILENCE_MS)
@@ -94,7 +94,7 @@ export class Sweeper {
     return HEARTBEAT_POLL_MS
   }
 
-  /** Whether this replica was paused or without its store, or shares the store with one that cannot send it notices. */
+  /** Whether this replica was paused or without its store, or shares the store with a replica that cannot send it notices. */
   #mayHaveMissedRuns(): boolean {
     if (performance.now() - this.#polledAt > 2 * HEARTBEAT_POLL_MS) return true
     return performance.now() - this.#sweptAllAt > DRIVER_SILENCE_MS && this.#options.liveness.hasOutsiders
@@ -107,7 +107,10 @@ export class Sweeper {
     this.#wakeUps.wake()
   }
 
-  /** Nothing else would wake such a run. Replicas with older code can add more of them until they have gone. */
+  /**
+   * Wakes the runs that wait for an operation which the code no longer has. This is repeated, because replicas with older
+   * code can add such runs until they have gone.
+   */
   async #wakeUp(): Promise<void> {
     const { owners, finder } = this.#options
     for (const kind of finder.canFind ? finder.workflows : [])
@@ -120,7 +123,7 @@ export class Sweeper {
     for (const name of this.#unswept) {
       this.#unswept.delete(name)
       try {
-        // A replica that has gone may have taken hints with it, and a new one has room.
+        // The queue must look again too: a lost replica may have had unsent hints, and a new replica has room.
         host.queueOf(kinds.get(name)!).report(['missed'])
         if (owners.isActive(name) && finder.canFind) await this.#sweepWorkflow(kinds.get(name)!)
       } catch (error) {
@@ -154,7 +157,7 @@ export class Sweeper {
     await repairFound()
   }
 
-  /** Only a key's usual replica looks after a lost driver, so that the runs spread over all. */
+  /** Only a key's usual replica replaces a lost driver, so that the runs spread over all replicas. */
   #needsRepair(ref: RunRef, run: Run): boolean {
     const { host, drivers, owners } = this.#options
     if (run.status === 'stuck')
@@ -173,7 +176,11 @@ export class Sweeper {
   }
 }
 
-/** Yields the runs that wait for a removed operation. Of each other shape it reads only one. @throws StoreFailed */
+/**
+ * Yields the runs that wait for a removed operation. Runs with the same field `group` wait for the same name, so the first
+ * run of each value decides for all.
+ * @throws StoreFailed
+ */
 async function* findRemovedWaits(finder: RunFinder, kind: Kind): AsyncGenerator<FoundRun, void> {
   for (let group = 'shape'; ;) {
     const where = { group: { gt: group, lt: 'shape!' } }

@@ -16,7 +16,7 @@ export interface TestHooks {
   beforeOperation(ref: RunRef, operation: Operation): Promise<void> | undefined
   /** Returns the code that one attempt runs. */
   wrapStep(driver: HookedDriver, operation: StepOperation, code: StepCode): StepCode
-  /** @param calls those of the replica that has committed the row */
+  /** @param calls the local calls of the replica that has committed the row */
   onCommit(ref: RunRef, run: Run, calls: LocalCalls): void
 }
 

@@ -25,7 +25,7 @@ export interface OnceAttempt {
   readonly name: string
   readonly id: string
   readonly path: string
-  /** As it was when the attempt began. */
+  /** The run's row when the attempt began. */
   readonly run: Run
   /** Cancelled at the attempt's end. */
   readonly scope: CancelScope
@@ -41,9 +41,8 @@ export interface OnceOutcome {
 type OnceSql = (action: 'claim' | 'store' | 'release', ...result: Uint8Array[]) => Promise<string>
 
 /**
- * Returns undefined, and runs nothing, while another transaction is still open.
- *
- * @param earlier the id of that one, for which the claim would wait for ever
+ * Returns undefined, and runs nothing, if the transaction `earlier` is still open. The claim would wait for it for ever.
+ * @param earlier the id of the transaction in which this attempt has last called `once`
  */
 export async function runOnce(
   attempt: OnceAttempt,
@@ -93,9 +92,9 @@ async function bindOnceSql({ scope, path, id }: OnceAttempt, run: RunSql): Promi
 }
 
 /**
- * A claim also succeeds after a later attempt has ended the step, which deletes the result. The run's row shows that.
- *
- * @param state the row, if the transaction could read it after the claim
+ * Throws if the run has gone on without this attempt. The claim cannot show that: it also succeeds after a later attempt has
+ * ended the step, which deletes the stored result.
+ * @param state the run's row, if the transaction could read it after the claim
  */
 async function checkStillAssigned({ scope, path, run }: OnceAttempt, state: Uint8Array | undefined): Promise<void> {
   const stored = state === undefined ? await hostOf(scope).calls.load(path) : decodeRun(state)
@@ -119,7 +118,7 @@ function encodeResult({ name }: OnceAttempt, value: unknown): Uint8Array {
   return encodeOutcome({ value }, (stored) => encodeValue(stored, `the result of once in the step '${name}'`))
 }
 
-/** @param page undefined if it was deleted just after the claim had met it */
+/** @param page undefined if the result was deleted just after the claim had found it */
 function storedResult({ name }: OnceAttempt, page: Uint8Array | undefined): Uint8Array {
   if (page === undefined) throw supersededError()
   const [result] = unpackCall(fromBytes(page)).args

@@ -37,7 +37,10 @@ export class StepOnce {
     }
   }
 
-  /** Call it when the step has returned, so that no `catch` hides a write that was left out. @throws InvalidArgument */
+  /**
+   * Throws if `once` was misused. It runs after the step's function, so that no `catch` there hides a skipped write.
+   * @throws InvalidArgument
+   */
   async checkUse(): Promise<void> {
     if (this.#misuse !== undefined) throw this.#misuse
     if (this.#isRunning) this.#refuse('has returned before its once: await it')

@@ -9,7 +9,7 @@ export interface Surroundings {
 }
 
 export class Branches {
-  /** By the scope that carries them, the innermost last. */
+  /** The surroundings of each open body, by its scope. The innermost comes last. */
   readonly #open = new Map<CancelScope, Surroundings>()
   readonly #onOtherScope: () => void
 
@@ -18,7 +18,7 @@ export class Branches {
     this.#onOtherScope = onOtherScope
   }
 
-  /** It is undefined after the function has ended. */
+  /** The surroundings of the calling code, or undefined after the function has ended. */
   current(): Surroundings | undefined {
     const own = this.#open.get(currentScope())
     if (own !== undefined) return own

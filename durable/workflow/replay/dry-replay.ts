@@ -20,7 +20,7 @@ export async function dryReplay(
   try {
     await journal.catchUp(run)
   } catch (error) {
-    // It was deleted meanwhile.
+    // The run was deleted meanwhile.
     if (error instanceof PageMissing) return undefined
     throw error
   }
@@ -37,7 +37,7 @@ export async function dryReplay(
       if (warning !== undefined) warn?.(warning)
       return await fits()
     },
-    // The wait that replaces a removed one may come after added steps.
+    // Goes past added steps with their declared values, because the wait that replaces a removed wait may come after them.
     async runSteps({ steps }) {
       const { added } = kind.workflow!
       const areAdded = steps.every(({ operation }) => numberOf(operation.id) === 1 && added.has(nameOf(operation.id)))

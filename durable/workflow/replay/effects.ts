@@ -1,4 +1,4 @@
-// What an execution asks of its driver, or of a trial.
+// What an execution asks of its driver. Dry replays and the planning of retries implement it without storing anything.
 import type { OperationResult } from '../format/journal.ts'
 import type { Finish, Operation } from '../format/operation-types.ts'
 import type { Outcome } from '../format/run.ts'
@@ -17,14 +17,14 @@ export interface Observer {
 }
 
 /**
- * Does what the journal lacks. If the run cannot go on here, as after an outage of the store, the promises never settle. So
- * that triggers no `catch` or `finally` in the workflow.
+ * Carries out the operations that are not in the journal. If the run cannot go on here, as after an outage of the store, the
+ * promises never settle. So such a failure triggers no `catch` or `finally` in the workflow.
  */
 export interface Effects {
   readonly observer?: Observer
-  /** @param nurseries the nurseries that the code is in. Any other is cancelled and awaited first. */
+  /** @param nurseries the nurseries that the code is in. Any other open nursery is cancelled and awaited first. */
   perform(operation: Operation, nurseries: readonly string[]): Promise<OperationResult>
-  /** Gives each step an result, unless the group is abandoned. */
+  /** Gives each step a result, unless the group is abandoned. */
   runSteps(group: StepGroup, nurseries: readonly string[]): Promise<void>
   finish(finish: Finish): Promise<never>
   /** @param args encoded */

@@ -13,7 +13,7 @@ export type EncodedEmitted = Omit<Emitted, 'value'> & { readonly value: Uint8Arr
 /** The last values that the steps of one run have emitted here. Each has a position, which only grows. */
 export class Emissions {
   readonly changed = new Condition()
-  /** The run's driver and its followers. */
+  /** Counts the run's driver and its followers. */
   references = 0
   followers = 0
   readonly #values = new Map<number, EncodedEmitted>()
@@ -32,7 +32,7 @@ export class Emissions {
     return this.#first + this.#values.size
   }
 
-  /** Without a follower, nobody can ask for the values of attempts that have all ended. */
+  /** Drops the values of earlier attempts if those attempts have all ended, and no follower is reading. */
   #beginAttempt(): void {
     this.#emitting += 1
     if (this.#emitting > 1) return
@@ -50,7 +50,7 @@ export class Emissions {
     this.changed.notify()
   }
 
-  /** Call it for each attempt that has emitted. */
+  /** Called at the end of each attempt that has emitted a value. */
   endAttempt(): void {
     this.#emitting -= 1
   }

@@ -62,7 +62,7 @@ export class Execution {
     this.#sequencer = new Sequencer(run, this.#replay, effects, this.#watch)
   }
 
-  /** It never settles. The effects learn how it ends. */
+  /** Never settles. The function's end goes to `finish`, `restart` or `replayMismatch` of the effects. */
   async run(): Promise<never> {
     const call = (): unknown => this.#kind.workflow!.fn(this.#flow(), ...this.#journal.args)
     // Branches can outlast the function, so they need its scope until they are closed.
@@ -83,7 +83,7 @@ export class Execution {
     return await this.#effects.finish(this.#finishOf(outcome))
   }
 
-  /** Its methods need no `this`, so a function may take them apart. */
+  /** The methods of `flow` need no `this`, so a workflow may destructure it. */
   #flow(): Flow {
     const begin = <T>(operation: () => Promise<T>): Promise<T> =>
       this.#watch.adopt(unwatched(() => this.#places.trace(operation)))
@@ -140,7 +140,7 @@ export class Execution {
     )
   }
 
-  /** A list is stored under its first name, so that a release can add further ones. */
+  /** A receive of several signals is stored under the first name, so that later code can add names to the list. */
   async #receive(given: unknown, options: ReceiveOptions): Promise<unknown> {
     const names = readSignalNames(given)
     const limits = readReceiveOptions(options)
@@ -271,7 +271,10 @@ function outcomeOf(work: Promise<unknown>): Promise<Outcome> {
   )
 }
 
-/** The code may await a promise later, or forget to. As an unhandled rejection, it would end each replica in turn. */
+/**
+ * Marks a promise as handled, because the code may await it late or never. An unhandled rejection would crash each replica
+ * in turn.
+ */
 function handled<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => {})
   return promise

@@ -1,7 +1,7 @@
 interface HeldShield {
-  /** How many joins are known to be around it. */
+  /** How many calls of `Promise.all` and its like are known to be around the shield. Infinity counts as innermost. */
   readonly depth: number
-  /** How many more waves it waits for, if the other branches are still awaited. */
+  /** How many more waves the shield waits for, if the other branches are still awaited. */
   waves: number
   readonly release: () => void
 }
@@ -18,7 +18,7 @@ export class HeldShields {
     return new Promise((release) => this.#held.add({ depth, waves, release }))
   }
 
-  /** Releases the deepest, because a branch's own clean-up goes before that of the code around it. */
+  /** Releases the innermost shields, because a branch must clean up before the code around it does. */
   releaseNext(): void {
     const deepest = this.#held.values().reduce((most, { depth }) => Math.max(most, depth), 0)
     this.#release(({ depth }) => depth === deepest)
@@ -28,7 +28,7 @@ export class HeldShields {
     for (const shield of this.#held) shield.waves -= 1
   }
 
-  /** Releases those that have waited for their waves. Returns whether there were any. */
+  /** Releases the shields that have waited for all their waves. Returns whether there were any. */
   releaseDue(): boolean {
     const { size } = this.#held
     this.#release(({ waves }) => waves === 0)

@@ -46,12 +46,12 @@ export class NurseryBlock {
   readonly #host: BlockHost
   /** In the order of the starts. A child has an outcome here only if `changes` has added it. */
   readonly #children = new Map<string, Outcome | undefined>()
-  /** The names of renamed children, by their stored ones. */
+  /** The new names of renamed children, by their stored names. */
   readonly #newNames = new Map<string, string>()
   /** The first error of the body or of a start. */
   #failure: { readonly error: unknown } | undefined
   #isClosed = false
-  /** The children that `changes` has added, the calls of `next`, and the children that those have given. */
+  /** How many children have got their value from `changes.added`. */
   #added = 0
   #nextCalls = 0
   #returnedByNext = 0
@@ -84,7 +84,7 @@ export class NurseryBlock {
     const id = nextId(nursery, ++this.#nextCalls)
     valueOf(await sequencer.runExclusive({ type: 'next', id, scopes: around.scopes, nursery, ended: this.#returnedByNext + 1 }, around))
     const entry = ended()[this.#returnedByNext++]
-    // A cancel has kept the others from starting.
+    // A cancel has kept the remaining children from starting.
     if (entry === undefined) return undefined
     const outcome = this.#outcomeOf(entry)
     return { name: this.#withNewName(entry).child, ...(this.#settings.settle ? outcome : { value: valueOf(outcome) }) }
@@ -94,7 +94,7 @@ export class NurseryBlock {
     if (this.#isClosed) return
     this.#isClosed = true
     const { id: nursery } = this.#ref
-    // It cannot fail, and later operations wait for it.
+    // The cancel cannot fail, and later operations wait for it.
     void this.#host.sequencer.runInOrder(
       { type: 'cancel', id: cancelId(nursery), scopes: [], nursery },
       this.#host.around(),
@@ -184,7 +184,7 @@ export class NurseryBlock {
     return { type: 'start', id, scopes, nursery, workflow: kind.name, args: copies, bytes: encoded.length, undone }
   }
 
-  /** The failures of the body and the children as one error, with the one that came first in front. */
+  /** Combines the failures of the body and the children into one error. The earliest failure comes first. */
   #joinFailures(cause: OperationEntry['cause'], ended: readonly ChildEntry[]): { readonly error: unknown } | undefined {
     const own = this.#failure === undefined || isAnyCancellationError(this.#failure.error) ? [] : [this.#failure]
     const ofBlock = own.map(({ error }) => ({ child: 'the block', error }))

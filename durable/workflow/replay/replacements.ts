@@ -1,4 +1,5 @@
-// An added operation in the place of a removed one may be the same under a new name. This keeps it from repeating an effect.
+// An added operation in the place of a removed operation may be the same work under a new name. This file finds such pairs,
+// so that a run does not repeat the effect.
 import { nameOf, numberOf, operationId, quoteName } from '../../kind/run-names.ts'
 import type { Definition } from '../../kind/workflow-definition.ts'
 import { isRemoved, predates } from '../format/changes.ts'
@@ -7,10 +8,10 @@ import { nurseryOf, type Run, waitsOf } from '../format/run.ts'
 
 type Named = Pick<OperationEntry, 'type' | 'id'>
 
-/** A removed operation that an added one would follow at once. */
+/** A removed operation that an added operation would directly follow. */
 export interface Replaced {
   readonly isFinished: boolean
-  /** The end of a sentence. */
+  /** The end of the warning's sentence, which names both operations and the cure. */
   readonly advice: string
 }
 
@@ -38,7 +39,7 @@ export class Replacements {
     this.#passed = Math.max(this.#passed, this.#positions.get(id) ?? Infinity)
   }
 
-  /** Call it for an operation that would begin now. */
+  /** Returns the removed operation that a new operation may repeat if it begins now. */
   find(operation: Named): Replaced | undefined {
     const removed = this.#removed.get(keyOf(operation))
     if (removed === undefined || removed.position < this.#passed) return undefined
@@ -48,7 +49,7 @@ export class Replacements {
     return { isFinished: removed.isFinished, advice }
   }
 
-  /** A step that was interrupted has left no trace, so it may be the next of any removed name. */
+  /** The operations that may have begun. An interrupted step leaves no entry, so it may be the next step of any removed name. */
   #begunIn(run: Run, stored: readonly Named[]): Named[] {
     const open = run.nurseries.map(({ id }) => ({ type: 'nursery', id }) as const)
     const names = run.crashes + run.stops > 0 ? [...this.#definition.removed].filter((name) => predates(run, name)) : []

@@ -12,17 +12,17 @@ type Type = OperationEntry['type']
 
 /** A group of steps, as far as the run has stored it. */
 interface StoredGroup {
-  /** Its stored steps that the code has not asked for. */
+  /** The ids of the stored steps that the code has not asked for yet. */
   readonly missing: Set<string>
-  /** The number of all its steps, also unfinished ones, and of those that have left the code. */
+  /** The number of all the group's steps, finished or not. `removed` counts the steps in `changes.removed`. */
   size: number
   removed: number
   spanMs: number
 }
 
-/** A run does new work only once the code has used its whole journal. A wait that has begun counts as part of that. */
+/** A run does new work only once the code has asked for all stored operations: the journal's, and the waits that have begun. */
 export class Replay {
-  /** The ids of the nurseries that were open when it began. */
+  /** The ids of the nurseries that were open when the replay began. */
   readonly openNurseries: readonly string[]
   readonly replacements: Replacements | undefined
   readonly retries: RetryPoints
@@ -30,12 +30,13 @@ export class Replay {
   readonly #journal: Journal
   readonly #definition: Definition
   readonly #begun: ReadonlySet<string>
+  /** The ids of the stored operations that the code has not asked for yet. */
   readonly #unused = new Set<string>()
   /** Unused steps of groups that the code has taken apart. They may come after new steps. */
   readonly #postponed = new Set<string>()
-  /** By the ids of their steps. */
+  /** The stored groups, by the id of each of their steps. */
   readonly #groups = new Map<string, StoredGroup>()
-  /** Those of the steps that the code is asking for now. */
+  /** The stored groups to which the open group's steps belong. */
   readonly #gathering = new Set<StoredGroup>()
 
   constructor(definition: Definition, journal: Journal, run: Run) {
@@ -64,11 +65,12 @@ export class Replay {
     return entry === undefined ? !this.#journal.hasOrderMark : entry.position === undefined
   }
 
+  /** Whether the code must reach further stored operations before a new step may run. */
   get forbidsNewSteps(): boolean {
     return this.#unused.size > this.#postponed.size
   }
 
-  /** How long the calls of the steps that are being gathered first took. */
+  /** The longest time that the code originally took to call all steps of a group that is now being gathered. */
   get gatheringMs(): number {
     return this.#gathering.values().reduce((most, { spanMs }) => Math.max(most, spanMs), 0)
   }
@@ -81,7 +83,7 @@ export class Replay {
     return nurseryOf(this.#run, nursery)?.isReopened === true
   }
 
-  /** Notes that the code asks for an operation, and returns its entry if it has ended. */
+  /** Records that the code asks for an operation, and returns its entry if it has ended. */
   take(id: string): OperationEntry | undefined {
     this.#unused.delete(id)
     const group = this.#groups.get(id)
@@ -90,13 +92,13 @@ export class Replay {
     return this.#journal.take(id)
   }
 
-  /** Whether a group of this size has all that was stored together with its steps. */
+  /** Whether the open group has every step that was stored together with its steps. @param size that of the open group */
   isGathered(size: number): boolean {
     for (const group of this.#gathering) if (!isComplete(group, size)) return false
     return true
   }
 
-  /** Ends the gathering. Steps that have not come are postponed, unless others have taken their place, as after a renaming. */
+  /** Ends the gathering. Missing steps are postponed, unless other steps have taken their place, as after a renaming. */
   closeGroup(asked: number): void {
     if (this.#gathering.size === 0) return
     for (const { missing, size, removed } of this.#gathering)
@@ -104,7 +106,7 @@ export class Replay {
     this.#gathering.clear()
   }
 
-  /** The result that `changes` gives an operation whose place this run has passed. */
+  /** The result that `changes.added` declares for a new operation, for runs that have passed its place in the code. */
   added(type: Type, id: string): OperationResult | undefined {
     const { added } = this.#definition
     return this.#mayBeNew(type, id) && added.has(nameOf(id))
@@ -194,13 +196,16 @@ class RetryPoints {
   }
 }
 
-/** Keeps one run's changes from reaching the next. A value that a copy would alter, such as an instance, stays shared. */
+/**
+ * Copies a declared value, so that no run can mutate it for the next. A value that a copy would alter, such as an instance,
+ * stays shared.
+ */
 export function ownCopyOf(value: unknown): unknown {
   try {
     const copy = copyValue(value, 'value')
     return isDeepStrictEqual(copy, value) ? copy : value
   } catch {
-    // It has a part that cannot be copied, such as a function.
+    // The value has a part that cannot be copied, such as a function.
     return value
   }
 }

@@ -1,4 +1,5 @@
-// Steps of one name are numbered in the order of their calls. This finds those whose order depends on timers or I/O.
+// Steps of one name are numbered in the order of their calls. If that order depends on timers or I/O, a replay can swap
+// their results. This file detects such steps.
 import { numberOf } from '../../kind/run-names.ts'
 import { currentBranch } from '../format/call-site.ts'
 import type { OperationResult } from '../format/journal.ts'
@@ -7,7 +8,7 @@ import type { PromiseWatch } from './promise-watch.ts'
 export const SAME_NAME_CURE = 'give each its own name, or move the wait before it into the step'
 
 interface Verdict {
-  /** To be stored with the step. */
+  /** The calling branch, to be stored with the step. */
   readonly branch?: string
   readonly maySwap?: boolean
   readonly hasSwapped?: boolean
@@ -20,7 +21,7 @@ export class SameNameSteps {
   /** The names of the steps that have got the stored result of another branch. That is harmless unless the name repeats. */
   readonly #namesFromOtherBranch = new Set<string>()
 
-  /** The turns in which the code has called a step after such a wait. One alone leaves the order fixed. */
+  /** The turns in which the code has called a step after waiting for a timer or I/O. With a single such turn, the order is fixed. */
   readonly #lateTurns = new Set<number>()
 
   constructor(watch: PromiseWatch) {

@@ -34,14 +34,14 @@ export class Sequencer {
   readonly #steps: Steps
   readonly #watch: PromiseWatch
   readonly #sameNameSteps: SameNameSteps
-  /** By their errors. */
+  /** The failed steps, by their errors. */
   readonly #failedSteps = new WeakMap<object, GroupStep>()
   readonly #hasShown: boolean
-  /** The open operation that is neither a step nor queued. */
+  /** The open operation of `runExclusive`. */
   #exclusive: { readonly id: string; readonly ended: Promise<unknown> } | undefined
-  /** Settles after the last start or cancel of children. Those may overlap, because their order is that of the calls. */
+  /** Settles after the last operation of `runInOrder`. */
   #queue: Promise<unknown> = Promise.resolve()
-  /** Has the stack of the open wait, or of the open group's first step, unless that is replayed. */
+  /** Where the code has called the open exclusive operation, or the open group's first step. A replayed call has no site. */
   #site: Error | undefined
   #openShields = 0
   readonly #shieldClosed = new Condition()
@@ -96,19 +96,20 @@ export class Sequencer {
   }
 
   /**
-   * Returns a promise if a retried step must wait until the other branches have used their stored steps. Its own next steps
-   * could otherwise take their numbers. Code that does not get there is found out once it has no further step.
+   * Returns a promise if a retried step must wait until the other branches have used their stored steps. The next steps of
+   * its branch could otherwise take the numbers of those stored steps. The wait also ends when no branch has a further step,
+   * so that changed code gets a mismatch and does not hang.
    */
   holdRetry(id: string): Promise<void> | undefined {
     const reached = this.#replay.retries.untilReached(id)
     return reached && this.#watch.outside(() => Promise.race([reached, this.#steps.untilNoMoreSteps()]))
   }
 
-  /** Runs an operation that nothing may overlap. */
+  /** Runs an operation that nothing may overlap: a sleep, a receive, or a nursery's opening, `next` or join. */
   async runExclusive(operation: Operation, around: Surroundings): Promise<OperationResult> {
     if (this.#watch.mayHaveStragglers && Turn.current() === undefined) await this.#steps.untilNoMoreSteps()
     if (!this.#admits(operation, around)) return await never()
-    // The code may still await the promise of a step itself after this wait.
+    // A failed step's own promise does not count, because the code may still await it after this operation.
     const unhandled = this.#watch.findUnhandled().find(({ isOperation }) => !isOperation)
     if (unhandled !== undefined && around.scopes[0] === RUN_SCOPE) return await this.#refuseUnhandled(unhandled.error)
     const ended = this.#queue.then(async () => await this.#match(operation))
@@ -121,7 +122,7 @@ export class Sequencer {
     return this.#isHalted ? await never() : this.#answer(operation, result)
   }
 
-  /** Runs a start or cancel of children after those before it. */
+  /** Runs a start or cancel of children. The code may overlap these operations, because they run in the order of their calls. */
   async runInOrder(operation: Operation, around: Surroundings): Promise<OperationResult> {
     const { group, answering } = this.#steps
     if (this.#watch.mayHaveStragglers && (group ?? answering) !== undefined && Turn.current() === undefined)
@@ -129,7 +130,7 @@ export class Sequencer {
     if (!this.#admits(operation, around)) return await never()
     const ended = this.#queue.then(async () => await this.#match(operation))
     this.#queue = ended
-    // The code need not await it, so only its call is at the same point of every replay.
+    // The code need not await this operation, so only the call is at the same point of every replay.
     this.#passForRetries(operation.id)
     const result = await ended
     return this.#isHalted ? await never() : this.#answer(operation, result)
@@ -154,7 +155,7 @@ export class Sequencer {
     for (const open of [this.#exclusive?.ended, this.#steps.ended, this.#queue]) await open
   }
 
-  /** Takes the end of the function. After an error, it waits for shields and running steps. Any other open operation is a mistake. */
+  /** Called when the function has ended. After an error, waits for shields and running steps. Any other open operation is a mistake. */
   async close(hasThrown: boolean): Promise<void> {
     if (hasThrown) await this.#untilCleanedUp()
     else if (this.#watch.mayHaveStragglers) await this.#steps.untilNoMoreSteps()
@@ -181,14 +182,14 @@ export class Sequencer {
     return this.#watch.outside(() => this.#effects.replayMismatch(problem))
   }
 
-  /** A replay may go past such a race, because release 0.6.0 has done so. */
+  /** Refuses a race of steps that have been answered already. Before the order mark it passes, as it did in release 0.6.0. */
   refuseLateRace(): void {
     if (this.#replay.isBeforeOrderMark || this.#isHalted) return
     const race = `a Promise.race or Promise.any${showCallSite(currentSite())}`
     void this.replayMismatch(`${race} comes after the wave in which its steps have ended: ${RACE_CURE}`)
   }
 
-  /** One branch's error ends the function. The others get `Cancelled` from their next steps, and can clean up. */
+  /** Waits for the other branches after one branch's error has ended the function. Their next steps throw `Cancelled`. */
   async #untilCleanedUp(): Promise<void> {
     this.#steps.hasFunctionThrown = true
     do {
@@ -197,7 +198,10 @@ export class Sequencer {
     } while (this.#openShields > 0)
   }
 
-  /** The watch can miss a handler that the code adds while a step runs. So only a replay makes the run stuck. */
+  /**
+   * Refuses a rejection that nothing handles. `PromiseWatch` can miss a handler that the code adds while a step runs. So an
+   * execution that has run steps first asks for a replay, and only that replay makes the run stuck.
+   */
   #refuseUnhandled(error: unknown): Promise<never> {
     this.#halt()
     if (this.#hasRunSteps) return this.#watch.outside(() => this.#effects.replay!())
@@ -241,6 +245,7 @@ export class Sequencer {
     this.#watch.stop()
   }
 
+  /** Whether an operation may begin. A mistake in the code also gives the run up. */
   #admits(operation: Operation, around: Surroundings): boolean {
     if (this.#isHalted) return false
     const isNewWait = operation.type !== 'step' && !this.#replay.hasEnded(operation.id)
@@ -266,6 +271,7 @@ export class Sequencer {
     return this.#steps.group?.steps[0]!.operation.id
   }
 
+  /** Returns an operation's stored or declared result, or else has the driver perform it. */
   async #match(operation: Operation): Promise<OperationResult> {
     const { type, id } = operation
     const entry = this.#take(operation) ?? (this.#replay.isOver ? this.#skipReplacement(operation) : undefined)
@@ -279,7 +285,10 @@ export class Sequencer {
     return await this.replayMismatch(this.#replay.describeMismatch(type, id))
   }
 
-  /** Gives an added operation its declared value if it may repeat a removed one. If that has only begun, an operator decides. */
+  /**
+   * Gives an added operation its declared value if it may repeat a removed operation. If the removed operation has begun but
+   * not finished, the run becomes stuck, and an operator decides.
+   */
   #skipReplacement({ type, id }: Operation): OperationResult | undefined {
     const replaced = this.#replay.replacements?.find({ type, id })
     const added = replaced && this.#replay.added(type, id)
@@ -310,7 +319,7 @@ export class Sequencer {
       void this.replayMismatch(
         `the code makes a ${type} of '${id}', which was a ${entry.type} in this run: give it another name`,
       )
-    // What the code has shown so far was committed then, and a step may have replaced it since.
+    // The values of `flow.show` up to this stored operation are committed already, and the row may have a newer value.
     if (this.#hasShown) this.#effects.show(undefined)
     return entry
   }

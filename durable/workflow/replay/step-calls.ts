@@ -13,7 +13,7 @@ import type { StepRequests } from '../../transaction/turn.ts'
 type Step = readonly [workflow: string, key: string, runId: string, stepId: string]
 
 export class StepCalls implements StepRequests {
-  /** The names of the records that its calls may have stored. */
+  /** The names of the call records that the attempt may have stored. A record keeps a call's result for later attempts. */
   readonly records: string[] = []
   /** Set if the arguments of a call may hold the present value of `flow.now()`. */
   hasSentTime = false
@@ -21,7 +21,7 @@ export class StepCalls implements StepRequests {
   readonly #step: Step
   readonly #heartbeat: Heartbeat
   readonly #warn: (text: string) => void
-  /** By `performance.now()`. */
+  /** When the attempt began, by `performance.now()`. */
   readonly #since = performance.now()
   /** The number of calls, by function and path. */
   #counts: Map<string, number> | undefined
@@ -62,6 +62,7 @@ export class StepCalls implements StepRequests {
     )
   }
 
+  /** Makes a request, and repeats it through an outage of the store if `mayRepeat` is set. */
   async outlast<T>(request: () => Promise<T>, mayRepeat: boolean): Promise<T> {
     const scope = currentScope()
     for (;;) {
@@ -77,7 +78,7 @@ export class StepCalls implements StepRequests {
     }
   }
 
-  /** Whether the attempt has failed because of an outage. One that a request has thrown counts whatever the step made of it. */
+  /** Whether the attempt has failed because of an outage. If a request has thrown for that reason, any error of the step counts. */
   async isCausedByOutage(error: unknown): Promise<boolean> {
     if (this.#outage === 'thrown') return true
     return mayBeOutage(error) && (this.#outage === 'waited' || (await this.#heartbeat.hasFailedSince(this.#since)))

@@ -34,18 +34,18 @@ const STEP_TIMEOUT_MS = 3_600_000
 /** A step that ignores its timeout or a kill is abandoned after this long. After a cancel, its run waits for it. @limit Internal */
 const ABANDON_STEP_MS = 5_000
 const MAX_ERROR_LENGTH = 500
-/** Shared, because a stack for each would be much of a step's cost. */
+/** All steps share this error, because capturing a stack would be much of a step's cost. */
 const STEP_ENDED = new Cancelled('its workflow', 'the step has ended')
 
 /** The checked arguments of `flow.step`. */
 export interface StepCode extends StepRetry {
   readonly name: string
   readonly fn: (step: FlowStep) => unknown
-  /** Where the code has called it. */
+  /** Where the code has called `flow.step`. */
   readonly site: Error | undefined
-  /** The async context of the call, if it differs from that of its group. */
+  /** The async context of the call, if it may differ from the context of the group's first step. */
   readonly context?: SavedContext | undefined
-  /** Set if its number depends on timing. */
+  /** The calling branch. Set only if the step's number depends on timing. */
   readonly branch?: string | undefined
   /** Whether the code has read the present value of `flow.now()`. */
   readonly hasReadTime?: () => boolean
@@ -79,7 +79,7 @@ export function readStep(name: string, fn: unknown, retry: unknown, site: Error 
 export class StepAttempt {
   readonly operation: StepOperation
   readonly calls: StepCalls
-  /** How many polls have found it running. */
+  /** How many polls of `Drivers` have found this attempt running. */
   polls = 0
   readonly #code: StepCode
   readonly #context: StepContext
@@ -88,9 +88,9 @@ export class StepAttempt {
   /** The step's earlier failures, and when its first attempt began. */
   readonly #failures: number
   readonly #since: number
-  /** Cancelled by the timeout, or with the driver. Either ends the wait for a function that goes on. */
+  /** Cancelled by the step's timeout, or when the driver ends. A function that ignores this cancel is abandoned. */
   readonly #limit: CallScope
-  /** Each step has its own, so that equal calls of entities in two steps do not share a receipt. */
+  /** The scope of the step's function. Each step has its own, so that equal entity calls in two steps do not share a receipt. */
   readonly #turn: Turn
   #cancel: Cancelled | undefined
   #isAborted = false
@@ -115,7 +115,7 @@ export class StepAttempt {
       (text) => this.#warn(text),
       code.hasReadTime,
     )
-    // It holds no key, so its path is none that a call could name.
+    // A step locks no key, so it gets a path that no call can name.
     const path = `${workflow}/\x01step`
     this.#turn = new Turn(
       this.#limit,
@@ -134,13 +134,13 @@ export class StepAttempt {
     this.#turn.cancel(reason)
   }
 
-  /** Ends it without using an attempt, because its run cannot go on. */
+  /** Ends the attempt without counting a failure, because the run cannot go on. */
   abort(): void {
     this.#isAborted = true
     this.#limit.cancel('its run cannot go on')
   }
 
-  /** Returns undefined if it was aborted or the driver has ended, unless the step has succeeded all the same. */
+  /** Returns undefined if the attempt was aborted or the driver has ended, unless the step has succeeded all the same. */
   async run(): Promise<StepResult | undefined> {
     const { workflow, run, scope } = this.#context
     const attributes = { 'greenroom.workflow': workflow, 'greenroom.run.id': run.id, 'greenroom.attempt': this.#number }
@@ -271,7 +271,7 @@ export class StepAttempt {
     }
   }
 
-  /** An error from a socket, a timer or deep in a library has none of the user's lines. The step's own then stands in. */
+  /** The user's line in an error's stack, or else the line of `flow.step`. Errors from sockets or timers have no user's line. */
   #placeOf(error: unknown): string | undefined {
     return placeOfError(error) ?? placeOfError(this.#code.site)
   }

@@ -21,10 +21,10 @@ import { type GroupStep, hasFailed, isAfterOrderMark, isShielded, StepGroup, typ
 
 /** A replay waits this long for the rest of a stored group, and twice the time that its calls first took. @limit Internal */
 const GATHER_MS = 1_000
-/** After the function has thrown, so many waves of steps throw `Cancelled`. Later steps never settle. @limit Internal */
+/** After the function has thrown, this many waves of steps throw `Cancelled`. Later steps never settle. @limit Internal */
 // A branch may catch every error and go on for ever.
 const MAX_CANCELLED_WAVES = 10
-/** A shield inside a branch waits for so many waves after a library's promise, which may have left steps behind. @limit Internal */
+/** The waves for which a shield in a branch waits after a race or a library's promise, whose branches may go on. @limit Internal */
 const MAX_SHIELD_WAVES = 5
 
 export const RACE_CURE =
@@ -54,15 +54,16 @@ export class Steps {
   readonly #replay: Replay
   readonly #watch: PromiseWatch
   readonly #host: StepsHost
-  /** Release 0.6.0 threw a failure only when no branch had a further step. Its stored waves still do. */
+  /** Failed steps from before the order mark, which wait until no branch has a further successful step. */
   readonly #heldFailures: GroupStep[] = []
   #heldShields = new HeldShields()
   /** Set once gathering has timed out, which means that changed code has taken a stored group apart. */
   #hasSplitGroup = false
   #lastWave: WaveSummary = { hasBranches: false, hasFailure: false, isCancelled: false, isAfterOrderMark: false }
+  /** Set after a wave that may have left other branches at work. */
   #holdsNewShields = false
   #cancelledWaves = 0
-  /** Counts the waits for a quiet turn, of which only the last acts. */
+  /** Numbers the calls of `#releaseUnlessStepsFollow`. Each call supersedes the earlier calls. */
   #lastReleaseId = 0
 
   constructor(replay: Replay, watch: PromiseWatch, host: StepsHost) {
@@ -79,7 +80,8 @@ export class Steps {
 
   /**
    * Returns a promise if a shield must wait. `Promise.all` can reject while its branches go on, and clean-up must come after
-   * all their effects. Branches that are still awaited get only one wave, because they may be waiting for the shield to stop them.
+   * all their effects. But if the code still awaits all branches, the shield is inside one of them. It then usually waits
+   * for only one wave, because the other branches may go on until the shield stops them.
    */
   holdShield(): Promise<void> | undefined {
     const { followsJoin, followsUnknownJoin } = this.#watch
@@ -87,6 +89,7 @@ export class Steps {
       if (this.group === undefined || !this.#shieldWouldOvertake(this.group)) return undefined
       this.group.holdsShield = true
     }
+    // Right after a `Promise.all` or its like has settled, the shield may be outside the branches, and so must go after theirs.
     const mayBeOuter = followsJoin && (this.#lastWave.isAfterOrderMark || !this.#holdsNewShields)
     const held = this.#heldShields.hold(
       mayBeOuter ? currentBranch().length : Infinity,
@@ -96,7 +99,7 @@ export class Steps {
     return held
   }
 
-  /** Ends all holding, because the code has gone on to an operation that is no step. */
+  /** Releases all held failures and shields, because the code has gone on to an operation that is not a step. */
   releaseAll(): void {
     this.#holdsNewShields = false
     while (this.#holdsAny) this.#releaseNext()
@@ -126,7 +129,10 @@ export class Steps {
     return group
   }
 
-  /** Shields that begin side by side do not wait for each other. Neither does one that release 0.6.0 has begun at once. */
+  /**
+   * Whether a shield that began now would overtake the open group. Shields that begin side by side do not wait for each
+   * other. Before the order mark, a replayed shield does not wait either, because release 0.6.0 began it at once.
+   */
   #shieldWouldOvertake({ steps, phase }: StepGroup): boolean {
     if (phase === 'running') return true
     const isOld = this.#replay.isBeforeOrderMark || steps.some((step) => step.result !== undefined && !isAfterOrderMark(step))
@@ -153,7 +159,8 @@ export class Steps {
     const { lastWave } = group
     await this.answering
     await (lastWave.hasFailure ? nextTurn() : afterMicrotasks())
-    // After a cancel, only the steps of shields have effects.
+    // Held shields need not wait for this group in two cases. After a cancel, steps outside shields have no effect. And a
+    // shield that races against the group would lose by waiting.
     const hasNoEffect = lastWave.isCancelled && lastWave.isAfterOrderMark && !group.steps.some(isShielded)
     const isShieldRacing = group.holdsShield && this.#watch.isRacing && this.#hasShieldInBranch
     if (!hasNoEffect && !isShieldRacing) return
@@ -161,7 +168,10 @@ export class Steps {
     await afterMicrotasks()
   }
 
-  /** Lets the remaining branches run their clean-up. Nothing is stored, because each replay throws at the same point. */
+  /**
+   * Fails the new steps outside shields with `Cancelled`, so that the remaining branches run their clean-up. Nothing is
+   * stored, because each replay throws at the same point.
+   */
   #cancel({ steps }: StepGroup): void {
     const cancelled = steps.filter(isCancellable)
     const error = new Cancelled('its workflow', 'another branch has failed')
@@ -189,6 +199,7 @@ export class Steps {
     if (!isGathered()) this.#hasSplitGroup = true
   }
 
+  /** Refuses changed code that splits a stored race with steps of one name, because their results could swap. */
   async #refuseSplitRace({ steps }: StepGroup): Promise<void> {
     const split = steps.filter((step) => isInRace(step) && steps.length < step.result!.group![1])
     const raced = split.find(({ operation }) => numberOf(operation.id) > 1)
@@ -198,7 +209,10 @@ export class Steps {
       )
   }
 
-  /** Gives added steps their values. Other new ones must wait, because an answer may yet lead to the rest of the journal. */
+  /**
+   * Gives each step in `changes.added` its declared value. Other new steps wait for the next group, because this wave's
+   * answers may still lead the code to the rest of the journal. If no step can be answered, the code does not fit the run.
+   */
   async #matchChanges({ steps }: StepGroup): Promise<void> {
     for (const step of steps) step.result ??= this.#replay.added('step', step.operation.id)
     if (steps.every(({ result }) => result === undefined))
@@ -254,7 +268,10 @@ export class Steps {
     this.answering = undefined
   }
 
-  /** Refuses a race whose loser was ahead, and has lost only because its next step had to wait for this wave. */
+  /**
+   * Answers one step at a time, so that the first to end wins. Then refuses an unfair race: a branch was ahead, and may have
+   * lost only because its next step had to wait for this wave.
+   */
   async #answerRace(byEnd: readonly GroupStep[]): Promise<void> {
     const doubtful: DecidedRace[] = []
     let delayed: GroupStep | undefined
@@ -280,7 +297,7 @@ export class Steps {
     await afterMicrotasks()
   }
 
-  /** Only release 0.6.0 leaves a wave unmarked that has both successes and failures. */
+  /** Answers a wave at once, but holds its failures if it also has successes. Only release 0.6.0 has stored such a mixed wave. */
   #answerBeforeOrderMark(wave: readonly GroupStep[]): void {
     const successes = wave.filter((step) => !hasFailed(step))
     for (const step of wave.filter(hasFailed)) this.#heldFailures.push(step)
@@ -295,6 +312,7 @@ export class Steps {
     }
   }
 
+  /** Whether a held shield is inside a branch, and not the clean-up after a failed `Promise.all`. */
   get #hasShieldInBranch(): boolean {
     return this.#heldShields.size > 0 && this.#watch.awaitsAllBranches
   }
@@ -303,6 +321,7 @@ export class Steps {
     return this.#heldFailures.length + this.#heldShields.size > 0
   }
 
+  /** Releases held shields and failures, turn by turn, until the code calls a step. That step's wave calls this again. */
   async #releaseUnlessStepsFollow(): Promise<void> {
     const id = ++this.#lastReleaseId
     while (this.#holdsAny) {
