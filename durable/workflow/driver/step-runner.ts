@@ -227,7 +227,8 @@ export class StepRunner {
   /** Gives the code a success before its commit, decoded as in a replay. Returns false if it must be committed first. */
   #deferStep({ step, result, spentRecords = [] }: StepUpdate, operation: StepOperation): boolean {
     if (result === undefined || !('entry' in result) || result.hasFailed) return false
-    if (result.entry.length > MAX_DEFERRED_RESULT_BYTES || !this.#host.deferStep({ operation, spentRecords })) return false
+    if (result.entry.length > MAX_DEFERRED_RESULT_BYTES || !this.#host.deferStep({ operation, spentRecords }))
+      return false
     step.result = withExtras(decode(result.entry) as OperationEntry)
     this.#hasDeferred = true
     return true

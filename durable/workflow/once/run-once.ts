@@ -82,7 +82,10 @@ async function isOpen(run: RunSql, transactionId: string): Promise<boolean> {
   return status === 'in progress'
 }
 
-async function bindOnceSql({ scope, path, id }: OnceAttempt, run: RunSql): Promise<{ onceSql: OnceSql; transactionId: string }> {
+async function bindOnceSql(
+  { scope, path, id }: OnceAttempt,
+  run: RunSql,
+): Promise<{ onceSql: OnceSql; transactionId: string }> {
   scope.throwIfCancelled()
   const { store, schema } = hostOf(scope)
   const once = await bindFunction(run, placeOf(store, schema), 'once')
@@ -99,7 +102,8 @@ async function bindOnceSql({ scope, path, id }: OnceAttempt, run: RunSql): Promi
 async function checkStillAssigned({ scope, path, run }: OnceAttempt, state: Uint8Array | undefined): Promise<void> {
   const stored = state === undefined ? await hostOf(scope).calls.load(path) : decodeRun(state)
   scope.throwIfCancelled()
-  if (stored.id !== run.id || stored.wokenAt !== run.wokenAt || !isDrivenBy(stored, driverOf(run)!)) throw supersededError()
+  if (stored.id !== run.id || stored.wokenAt !== run.wokenAt || !isDrivenBy(stored, driverOf(run)!))
+    throw supersededError()
 }
 
 /** Takes back the function's writes and the claim, in case the caller catches the error and commits. */

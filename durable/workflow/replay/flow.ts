@@ -136,7 +136,10 @@ export class Execution {
       )
     const around = this.#around()
     valueOf(
-      await this.#sequencer.runExclusive({ type: 'sleep', id: this.#names.nextId(name), scopes: around.scopes, when }, around),
+      await this.#sequencer.runExclusive(
+        { type: 'sleep', id: this.#names.nextId(name), scopes: around.scopes, when },
+        around,
+      ),
     )
   }
 
@@ -210,7 +213,10 @@ export class Execution {
   async #shield(body: () => unknown): Promise<unknown> {
     checkBody('flow.shield', body)
     const around = this.#around()
-    return await this.#sequencer.shield(() => this.#branches.run({ nurseries: around.nurseries, scopes: [] }, body), around)
+    return await this.#sequencer.shield(
+      () => this.#branches.run({ nurseries: around.nurseries, scopes: [] }, body),
+      around,
+    )
   }
 
   /** The restart itself follows when the function has returned, so its `finally` blocks run. */

@@ -64,7 +64,10 @@ export class NurseryBlock {
 
   async start(name: string, workflow: unknown, ...args: unknown[]): Promise<void> {
     try {
-      const result = await this.#host.sequencer.runInOrder(this.#prepareStart(name, workflow, args), this.#host.around())
+      const result = await this.#host.sequencer.runInOrder(
+        this.#prepareStart(name, workflow, args),
+        this.#host.around(),
+      )
       if ('error' in result) throw result.error
       if (result.isAdded !== true) return
       this.#children.set(name, { value: result.value })
@@ -82,7 +85,12 @@ export class NurseryBlock {
     const { id: nursery } = this.#ref
     const around = this.#host.around()
     const id = nextId(nursery, ++this.#nextCalls)
-    valueOf(await sequencer.runExclusive({ type: 'next', id, scopes: around.scopes, nursery, ended: this.#returnedByNext + 1 }, around))
+    valueOf(
+      await sequencer.runExclusive(
+        { type: 'next', id, scopes: around.scopes, nursery, ended: this.#returnedByNext + 1 },
+        around,
+      ),
+    )
     const entry = ended()[this.#returnedByNext++]
     // A cancel has kept the remaining children from starting.
     if (entry === undefined) return undefined

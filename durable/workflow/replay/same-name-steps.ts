@@ -42,6 +42,10 @@ export class SameNameSteps {
     else this.#branches.clear()
     const isConcurrent = this.#lateTurns.size > 1 && (hasBranches || this.#watch.isLate)
     const maySwap = isConcurrent && previous !== undefined && (branch === '' || branch !== previous)
-    return { ...(branch !== '' && { branch }), maySwap, hasSwapped: numberOf(id) > 1 && this.#namesFromOtherBranch.has(name) }
+    return {
+      ...(branch !== '' && { branch }),
+      maySwap,
+      hasSwapped: numberOf(id) > 1 && this.#namesFromOtherBranch.has(name),
+    }
   }
 }

@@ -260,7 +260,8 @@ export class Sequencer {
     const outer = this.#steps.group && Turn.current()
     if (outer !== undefined)
       return `is inside the step '${outer.of.name}', where flow cannot be used: move it out of that step, or use plain code there`
-    const other = this.#exclusive?.id ?? (type === 'step' ? undefined : this.#openStep()) ?? this.nurseries[nurseries.length]
+    const other =
+      this.#exclusive?.id ?? (type === 'step' ? undefined : this.#openStep()) ?? this.nurseries[nurseries.length]
     if (other !== undefined) return `overlaps '${nameOf(other)}', but ${OVERLAP_CURE}`
     if (this.isRestarting && scopes[0] === RUN_SCOPE && type !== 'join')
       return 'comes after flow.restart: write return flow.restart(…), and put clean-up into flow.shield'

@@ -89,7 +89,7 @@ export class Steps {
       if (this.group === undefined || !this.#shieldWouldOvertake(this.group)) return undefined
       this.group.holdsShield = true
     }
-    // Right after a `Promise.all` or its like has settled, the shield may be outside the branches, and so must go after theirs.
+    // Right after a `Promise.all` or its like has settled, this shield may be outside the branches, whose shields go first.
     const mayBeOuter = followsJoin && (this.#lastWave.isAfterOrderMark || !this.#holdsNewShields)
     const held = this.#heldShields.hold(
       mayBeOuter ? currentBranch().length : Infinity,
@@ -135,7 +135,8 @@ export class Steps {
    */
   #shieldWouldOvertake({ steps, phase }: StepGroup): boolean {
     if (phase === 'running') return true
-    const isOld = this.#replay.isBeforeOrderMark || steps.some((step) => step.result !== undefined && !isAfterOrderMark(step))
+    const isOld =
+      this.#replay.isBeforeOrderMark || steps.some((step) => step.result !== undefined && !isAfterOrderMark(step))
     return !isOld && (this.#watch.followsJoin || !steps.every(isShielded))
   }
 
