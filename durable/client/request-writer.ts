@@ -1,8 +1,10 @@
 // Writes a start, a signal or a cancel into an application's transaction. workflow/inbox/ applies it after the commit.
-import { InvalidArgument } from '../../node/errors/errors.ts'
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { settingsOf } from '../../nursery/runtime/feature.ts'
+import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import { actingUser } from '../../rpc/access/users.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
 import { checkArguments } from '../../rpc/functions/check-arguments.ts'
@@ -11,13 +13,21 @@ import { checkName, checkRootKey, isQueueKey } from '../kind/run-names.ts'
 import type { SqlRequest, StartMode } from '../kind/run-requests.ts'
 import type { SqlTransaction } from '../kind/sql-transaction.ts'
 import { signalSchemas } from '../kind/workflow-definition.ts'
-import { pathOf } from '../store/format.ts'
-import { encodeValue } from '../workflow/format/journal.ts'
+import { replicaState } from '../replica/replica-state.ts'
+import { storeIdOf } from '../routing/store-group.ts'
 import { sqlRunnerOf } from '../sql/clients.ts'
 import { bindFunction } from '../sql/store-function.ts'
+import { needsPostgres, placeOf, type StorePlace } from '../sql/store-place.ts'
+import { entityStore } from '../store/feature.ts'
+import { pathOf } from '../store/format.ts'
+import { schemaOf } from '../store/migrations.ts'
+import { openStore } from '../store/open-store.ts'
+import { showStore, storeSchema } from '../store/store-url.ts'
+import { encodeValue } from '../workflow/format/journal.ts'
 import { checkStartArguments, checkStarts } from './check-starts.ts'
-import { findPlace } from './find-place.ts'
 import type { ListedStart, StartList } from './start-list.ts'
+
+const openedPlaces = new RuntimeState<Promise<StorePlace>>()
 
 export class RequestWriter {
   readonly #runtime: ActorRuntime
@@ -89,4 +99,41 @@ async function check(kind: Kind, key: string, request: SqlRequest): Promise<SqlR
   }
   checkRootKey(key)
   return { ...request, args: await checkStartArguments(kind, request.args) }
+}
+
+/** @throws InvalidArgument, StoreFailed, or GreenroomError `STORE_MISMATCH` */
+async function findPlace(runtime: ActorRuntime, kind: Kind): Promise<StorePlace> {
+  const replicas = runtime.discovery.directory.members(kind.group)
+  const workersId = replicas.map(storeIdOf).find((id) => id !== undefined)
+  const place = await ownPlace(runtime, kind, workersId)
+  if (workersId === undefined || workersId === place.id) return place
+  throw new GreenroomError(
+    'STORE_MISMATCH',
+    `the replicas of '${kind.name}' do not use ${place.description}: give all actors the same 'store'`,
+  )
+}
+
+async function ownPlace(runtime: ActorRuntime, kind: Kind, workersId: string | undefined): Promise<StorePlace> {
+  const replica = replicaState.of(runtime)
+  if (replica !== undefined) return placeOf(replica.store, replica.schema)
+  const { store: url, storeError } = settingsOf(runtime, entityStore)
+  if (storeError !== undefined) throw new InvalidArgument(storeError)
+  if (url !== undefined && !/^postgres(ql)?:/.test(url)) throw needsPostgres(showStore(url))
+  if (url === undefined || (workersId !== undefined && storeSchema(url) === undefined))
+    return { schema: '"greenroom"', id: workersId, description: `the store of '${kind.name}' in the schema greenroom` }
+  const opening = openedPlaces.ensure(runtime, () =>
+    runtime.scope.runInStartContext(() => readPlace(runtime, url, kind)),
+  )
+  return await untilCancelled(currentScope(), opening)
+}
+
+/** Opens the store for a moment, which also creates a new one. After a failure, the next request tries again. */
+async function readPlace(runtime: ActorRuntime, url: string, { meta }: Kind): Promise<StorePlace> {
+  try {
+    await using store = await openStore(url, { from: [meta.url] })
+    return placeOf(store, schemaOf(store))
+  } catch (error) {
+    openedPlaces.delete(runtime)
+    throw error
+  }
 }

@@ -1,8 +1,9 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
+import { showGiven } from '../../node/input/read-options.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { trackCall } from '../../node/scopes/open-work.ts'
-import { showGiven } from '../../node/input/read-options.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { LazyState } from '../../nursery/runtime/runtime-state.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
 import type { BulkAct } from '../admin/change-runs.ts'
 import { checkFilter } from '../kind/check-filter.ts'
@@ -15,20 +16,25 @@ import type { AnyFields, EntityFilter, EntityQuery, FieldValue } from '../kind/q
 import type { BulkOptions, BulkReport } from '../kind/retry-options.ts'
 import { isQueueKey } from '../kind/run-names.ts'
 import { FOLLOW, type RunState, STARTED_STATUSES } from '../kind/run-state.ts'
+import { modeOf, readStartOptions } from '../kind/start-options.ts'
 import { define, type Definition } from '../kind/workflow-definition.ts'
-import type { RunRequest, Workflow, WorkflowOptions } from '../kind/workflow-types.ts'
+import type { BulkStarts, RunRequest, RunStartOptions, Workflow, WorkflowOptions } from '../kind/workflow-types.ts'
 import { replicaHere } from '../replica/replica-state.ts'
-import { packTree } from '../store/format.ts'
+import { packTree, pathOf } from '../store/format.ts'
 import { RUN_INDEXES } from '../store/index-use.ts'
+import { offerToCheck } from '../workflow/check/trial-channel.ts'
 import { runForUser, viewChoices } from '../workflow/format/for-users.ts'
 import { MESSAGE_NAMES } from '../workflow/format/messages.ts'
 import { fieldsWith, lacksArguments, withArguments } from '../workflow/format/run-fields.ts'
 import { newRun, type Run, RUN_VERSION, versionOf } from '../workflow/format/run.ts'
 import { fieldsOf, showRun } from '../workflow/format/show-run.ts'
-import { offerToCheck } from '../workflow/check/trial-channel.ts'
-import { bulkStarts } from './bulk-starts.ts'
 import { checkKindName, exposeKind, handleOf } from './expose-kind.ts'
-import { follow, RunHandle } from './run-handle.ts'
+import { entityClients } from './feature.ts'
+import { follow, requestWriters, RunHandle } from './run-handle.ts'
+import { StartList } from './start-list.ts'
+import type { StartSender } from './start-sender.ts'
+
+const startSenders = new LazyState<StartSender>(async () => (await import('./start-sender.ts')).StartSender)
 
 /**
  * Declares a workflow: an async function whose runs survive crashes and deploys, and whose children cannot outlive it.
@@ -158,5 +164,31 @@ function servedFollow(kind: Kind): (to: unknown) => AsyncGenerator<unknown, void
   return async function* (to) {
     if (Array.isArray(to)) yield* replicaHere().follow(kind, to[0], currentUser(), to[1] === true)
     else yield* follow({ workflow: kind.name, key: handleOf(kind, to).key }, currentRuntime().drain)
+  }
+}
+
+/** A workflow's `startMany` and `with`. */
+function bulkStarts(kind: Kind, options: RunStartOptions = {}): BulkStarts {
+  return {
+    startMany: (...args) =>
+      trackCall(currentScope().work, `calling startMany() of '${kind.name}'`, startMany(kind, options, args)),
+    with: (more) => bulkStarts(kind, { ...options, ...readStartOptions(more, 'workflow.with') }),
+  }
+}
+
+async function startMany(kind: Kind, options: RunStartOptions, [given, extra]: unknown[]): Promise<boolean[]> {
+  if (typeof extra === 'object')
+    throw new InvalidArgument('startMany takes only one list: for options, call with({ delayMs }).startMany(list)')
+  const { transaction, replace = false } = options
+  const list = new StartList(kind.name, given, replace)
+  const runtime = currentRuntime()
+  // An entity's function that forgets to await this must fail, although no start is under way yet.
+  const endWait = entityClients.of(runtime)?.beginWait(pathOf(kind.name, '…'))
+  try {
+    if (transaction === undefined) await (await startSenders.load(runtime)).send(kind, list, modeOf(options))
+    else await (await requestWriters.load(runtime)).writeStarts(transaction, kind, list, modeOf(options))
+    return list.results() as boolean[]
+  } finally {
+    endWait?.()
   }
 }

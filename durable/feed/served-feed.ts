@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Condition } from '../../node/async/condition.ts'
 import { describeError, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
@@ -6,27 +7,21 @@ import { inContextCopy } from '../../node/scopes/saved-context.ts'
 import { userType } from '../../rpc/access/users.ts'
 import type { CallCounter, CallOutcome } from '../../rpc/stats/stats.ts'
 import type { Kind } from '../kind/kind.ts'
-import {
-  FEED_BEAT_MS,
-  type FeedChange,
-  type FeedNews,
-  isAnswer,
-  MAX_FEED_WATCHES,
-  PRESENCE,
-  type Refusal,
-  type Reply,
-} from '../kind/protocol.ts'
-import { pathOf } from '../store/format.ts'
+import { FEED_BEAT_MS, type FeedChange, type FeedNews, isAnswer, MAX_FEED_WATCHES, PRESENCE, type Refusal, type Reply } from '../kind/protocol.ts'
+import { pathOf, toBytes } from '../store/format.ts'
 import type { Row } from '../transaction/cache.ts'
 import { refuseNewer } from '../transaction/transaction.ts'
 import { refuseUser, showUser } from '../transaction/user-access.ts'
-import { type BatchValue, NewsBatch } from './news-batch.ts'
 import type { Presence } from './presence.ts'
 import { SharedState } from './shared-state.ts'
 import type { Watches } from './watches.ts'
 
 /** A gateway's users no longer count as present when it has missed this many heartbeats. @limit Internal */
 const FEED_SILENT_BEATS = 4
+
+/** A batch ends with the view that passes this size or time, so that a crowded key delays no call. @limit Internal, with NEWS_BATCH_MS */
+const NEWS_BATCH_BYTES = 1024 * 1024
+const NEWS_BATCH_MS = 20
 
 /** The kinds whose `allow` or `view` was seen to change its state. Each of their users gets a copy. */
 const changingKinds = new WeakSet<Kind>()
@@ -226,5 +221,49 @@ export class ServedFeed {
     const [{ digest, ids }] = reply
     if (digest !== watcher.digest) ids.push(id)
     watcher.digest = digest
+  }
+}
+
+/** One encoded value, and the watchers that get it. */
+interface BatchValue {
+  readonly bytes: Uint8Array
+  readonly digest: string
+  readonly ids: number[]
+}
+
+/** Builds one item of a feed, which has each distinct value once. */
+class NewsBatch {
+  readonly #values = new Map<string, BatchValue>()
+  #until = performance.now() + NEWS_BATCH_MS
+  #isExtended = false
+  #bytes = 0
+
+  get isFull(): boolean {
+    return this.#bytes >= NEWS_BATCH_BYTES || performance.now() > this.#until
+  }
+
+  /** Starts the time and the size again, once. A large state would otherwise be decoded and sent again for each user. */
+  extend(): void {
+    if (this.#isExtended) return
+    this.#isExtended = true
+    this.#until = performance.now() + NEWS_BATCH_MS
+    this.#bytes = 0
+  }
+
+  valueFor(packed: string): BatchValue {
+    let value = this.#values.get(packed)
+    if (value !== undefined) return value
+    const bytes = toBytes(packed)
+    value = { bytes, digest: hash('sha256', bytes, 'base64'), ids: [] }
+    this.#values.set(packed, value)
+    this.#bytes += bytes.byteLength
+    return value
+  }
+
+  /** Undefined if there is nothing to send. */
+  finish(ends: readonly (readonly [number, Refusal | null])[]): FeedNews | undefined {
+    const wanted = [...this.#values.values()].filter(({ ids }) => ids.length > 0)
+    if (wanted.length + ends.length === 0) return undefined
+    return { values: wanted.map(({ bytes, ids }) => [bytes, ids]), ends }
   }
 }

@@ -17,10 +17,14 @@
 //   committing              refused    the same for an attempt without a claim, which has had no effect
 //
 // timer-turns.ts takes these steps while it has the key's lock. attempt-recorder.ts then acts on the ending.
+import { areaLog } from '../../node/actor/log.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { showGiven } from '../../node/input/read-options.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { isCrash } from '../../nursery/runtime/crash.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
+import type { Kind } from '../kind/kind.ts'
 import { IDEMPOTENT_MS, type Refusal } from '../kind/protocol.ts'
 import type { Heartbeat } from '../routing/heartbeat.ts'
 import { ownReplicaId } from '../routing/replica-id.ts'
@@ -28,24 +32,19 @@ import { fromBytes, toBytes } from '../store/format.ts'
 import type { RetryLog } from '../store/retry-log.ts'
 import type { StoreClock } from '../store/store-clock.ts'
 import type { StoredTimer, TimerEntry } from '../store/store.ts'
-import { packCall } from '../store/stored-call.ts'
+import { packCall, unpackCall } from '../store/stored-call.ts'
+import { sourceOf } from '../store/timer-names.ts'
 import { readTimer, withStatus } from '../store/timer-status.ts'
 import { isUnchanged } from '../store/timer-swap.ts'
 import { type Activation, storeRefusal } from '../transaction/batches.ts'
 import type { Call } from '../transaction/call.ts'
 import type { Calls, Outcome } from '../transaction/calls.ts'
-import {
-  CHANGED_ELSEWHERE,
-  crashFailure,
-  type Failure,
-  failuresOf,
-  storeFailure,
-  thrownFailure,
-  timeoutFailure,
-} from './retries.ts'
-import { currentArguments } from './stored-arguments.ts'
+import { CHANGED_ELSEWHERE, crashFailure, type Failure, failuresOf, storeFailure, thrownFailure, timeoutFailure } from './retries.ts'
 import type { Swaps } from './swaps.ts'
 import { kindOf, needsClaim, retryOf, type Work } from './work.ts'
+
+/** For each kind, the migrations and functions that have been warned of. */
+const warned = new WeakMap<Kind, Set<string>>()
 
 /** `claim` is the timer with this replica's claim, if it needs one. `body` is the packed call. `sentAt` is by `performance.now()`. */
 type State =
@@ -252,4 +251,39 @@ async function endingOfCommit(
   // The function's own changes may be what the store cannot take.
   if (refusal.code === 'STORE_FAILED') return { type: 'failed', failure: storeFailure(refusal), claim }
   return { type: 'discarded', refusal, claim }
+}
+
+/** The arguments of a timer or send in the version of this code. @throws what a migration throws, or InvalidArgument */
+function currentArguments(work: Work, body: string): readonly unknown[] {
+  const kind = kindOf(work)
+  const stored = unpackCall(body)
+  let { args } = stored
+  // A schedule has no arguments in any version.
+  if (sourceOf(work.timer).type === 'schedule') return args
+  for (let index = stored.version; index < kind.migrations.length; index++)
+    args = migrate(kind, index, stored.name, args)
+  return args
+}
+
+function migrate(kind: Kind, index: number, name: string, args: readonly unknown[]): readonly unknown[] {
+  const migration = kind.migrations[index]!.args.get(kind.functions.get(name))
+  if (migration === undefined) {
+    if (args.length > 0) warnOfUnmentioned(kind, index, name)
+    return args
+  }
+  const migrated = migration(...args)
+  if (Array.isArray(migrated)) return migrated
+  throw new InvalidArgument(
+    `migrations[${index}].args.${name} of '${kind.name}' must return the list of new arguments, got ${showGiven(migrated)}`,
+  )
+}
+
+function warnOfUnmentioned(kind: Kind, index: number, name: string): void {
+  const known = warned.get(kind) ?? new Set()
+  if (known.has(`${index} ${name}`)) return
+  warned.set(kind, known.add(`${index} ${name}`))
+  areaLog('store').warn(
+    `${kind.name}#${name} gets arguments that may be older than migrations[${index}], which does not mention it: ` +
+      `write that as { state, args: { ${name}: (...old) => newArguments } }, and return the old ones if they still fit`,
+  )
 }

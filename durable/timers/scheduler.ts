@@ -4,21 +4,22 @@ import { areaLog } from '../../node/actor/log.ts'
 import { RecentCauses } from '../../node/async/recent-causes.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
+import { decode } from '../../rpc/codec/codec.ts'
 import { BACKLOG_TIMES, type EntityStats } from '../../telemetry/entity-stats.ts'
 import type { Schedule } from '../kind/kind.ts'
 import { ENTITY_POLL_MS } from '../kind/protocol.ts'
-import { fromBytes, OWN_PREFIX, pack, pathOf, toBytes, unpack } from '../store/format.ts'
+import { hasEnded, type RunStatus } from '../kind/run-state.ts'
+import { fromBytes, OWN_PREFIX, pack, pathOf, STORE_PAGE, toBytes, unpack } from '../store/format.ts'
 import { newRevision } from '../store/holds.ts'
 import { storeTask } from '../store/retry-log.ts'
-import type { Store, StoredTimer } from '../store/store.ts'
-import { packCall } from '../store/stored-call.ts'
-import { scheduledName } from '../store/timer-names.ts'
+import type { Store, StoredTimer, StoreResult } from '../store/store.ts'
+import { packCall, unpackCall } from '../store/stored-call.ts'
+import { scheduledName, type StartedRun, startedRunsName } from '../store/timer-names.ts'
 import { isParked } from '../store/timer-status.ts'
 import { newId } from '../transaction/turn.ts'
 import { Alarm } from './alarm.ts'
 import { cronTimes, findAmbiguities, type NextTime } from './cron-times.ts'
 import { type Progress, progressUnder, ranByWrongClock, type Rule, timeAfter } from './schedule-progress.ts'
-import { hasOpenRuns } from './started-runs.ts'
 import type { Timers } from './timers.ts'
 
 /** Other replicas leave a time to the owner of the schedule's key for this long. */
@@ -170,4 +171,25 @@ async function isUnfinished(store: Store, { run }: Progress): Promise<boolean> {
   if (run === undefined) return false
   const [loaded] = await store.load([{ path: run.path, timer: run.name, skipsState: true }])
   return loaded!.timer !== undefined && !isParked(loaded!.timer)
+}
+
+/** @param target the path of the schedule's entity @throws StoreFailed */
+async function hasOpenRuns(store: Store, target: string, schedule: string): Promise<boolean> {
+  const [record] = await store.load([{ path: target, timer: startedRunsName(schedule), skipsState: true }])
+  if (record!.timer === undefined) return false
+  const runs = unpackCall(fromBytes(record!.timer.body)).args as StartedRun[]
+  while (runs.length > 0) {
+    const loaded = await store.load(runs.slice(0, STORE_PAGE).map(([path, timer]) => ({ path, timer })))
+    if (loaded.some(isOpen)) return true
+    runs.splice(0, loaded.length)
+  }
+  return false
+}
+
+/** A run whose start is still on its way counts as open. The send and the row come from one snapshot. */
+function isOpen({ timer: send, state }: StoreResult): boolean {
+  if (send !== undefined) return true
+  if (state === undefined) return false
+  const run = decode(state) as { status: RunStatus; successor?: unknown }
+  return run.successor !== undefined || (run.status !== 'new' && !hasEnded(run))
 }

@@ -14,7 +14,6 @@ import { followsAtOnce, lookUpOrder, recordToken } from './call-order.ts'
 import type { Call } from './call.ts'
 import { FunctionRun } from './function-run.ts'
 import { receiptsToWrite, replyFromReceipts } from './receipts.ts'
-import { SynchronousFunctions } from './synchronous-functions.ts'
 import { type Changes, refuseNewer, shownStateOf, stateOf, type TransactionContext } from './transaction.ts'
 import { refuseUser } from './user-access.ts'
 
@@ -311,4 +310,23 @@ function asOtherCall(reply: Reply): Reply {
 
 function isThenable(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as PromiseLike<unknown> | undefined)?.then === 'function'
+}
+
+/**
+ * Learns from their runs which functions are synchronous. Those can be run again on a newer row, so they may start on
+ * one that is cached or not yet durable. Any other counts as async: it may act on the world, which no refusal undoes.
+ *
+ * The keyword `async` would not tell, because `(self) => charge(self)` lacks it.
+ */
+class SynchronousFunctions {
+  readonly #isSynchronous = new WeakMap<object, boolean>()
+
+  /** Whether a function has returned before, and never a promise. */
+  has(fn: object | undefined): boolean {
+    return fn !== undefined && this.#isSynchronous.get(fn) === true
+  }
+
+  recordReturn(fn: object, isPromise: boolean): void {
+    if (isPromise || !this.#isSynchronous.has(fn)) this.#isSynchronous.set(fn, !isPromise)
+  }
 }

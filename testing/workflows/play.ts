@@ -1,21 +1,25 @@
 // Plays a scenario once, in a fresh test mesh and with at most one fault.
 import { setTimeout as delay } from 'node:timers/promises'
+import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { loadClient } from '../../durable/client/handle.ts'
+import type { HookedDriver } from '../../durable/workflow/driver/test-hooks.ts'
 import type { LocalCalls, RunRef } from '../../durable/workflow/format/local-calls.ts'
 import type { Operation, StepOperation } from '../../durable/workflow/format/operation-types.ts'
-import type { Run } from '../../durable/workflow/format/run.ts'
+import { newRun, type Run } from '../../durable/workflow/format/run.ts'
+import type { TreeRow } from '../../durable/workflow/format/tree-rows.ts'
+import { readTree } from '../../durable/workflow/read/read-tree.ts'
 import type { StepCode } from '../../durable/workflow/replay/step.ts'
-import type { HookedDriver } from '../../durable/workflow/driver/test-hooks.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { visible } from '../../node/actor/safe-text.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError, InvalidArgument } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
-import { useClock } from '../../node/scopes/clock.ts'
+import { useClock, wallTime } from '../../node/scopes/clock.ts'
+import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { ManualClock } from '../fake-clock.ts'
 import { openObservedMesh, type TestMesh } from '../test-mesh.ts'
 import type { TestMeshOptions } from '../test-options.ts'
 import { Activity, PATIENCE_MS } from './activity.ts'
-import { drawRuns } from './draw-runs.ts'
 import { Faults, type PossibleFault } from './faults.ts'
 import { wrapDate } from './later-dates.ts'
 import { findOtherPath } from './other-paths.ts'
@@ -28,6 +32,9 @@ const POLL_MS = 2
 const FROZEN_MS = 250
 const REPLAY_RULE =
   'If a replay of unchanged code takes another path, use flow.now() instead of Date, and get random numbers and other reads from a step'
+
+/** The trees in the error of a play in which no single run is to blame. @limit Internal */
+const DRAWN_TREES = 3
 
 export interface PlayOptions {
   readonly mesh: TestMeshOptions
@@ -234,4 +241,26 @@ class Play implements RunObserver, Disposable {
     const why = worker === undefined ? '' : `, and ${worker} is still working`
     return { problem: `${what} not ended in ${this.#options.timeoutMs} ms${why}: if it does not hang, raise timeoutMs` }
   }
+}
+
+/** Draws the tree that a run is in, or else the first trees. It reads the copies, because skipped time deletes runs. */
+async function drawRuns(runs: SeenRuns, culprit: SeenRun | undefined): Promise<string> {
+  const { latest } = runs
+  const tops = culprit ? [runs.topOf(culprit)] : [...latest.values()].filter(({ run }) => run.parent === undefined)
+  const calls: Pick<LocalCalls, 'load' | 'loadTimer'> = {
+    load: async (path) => latest.get(path)?.run ?? newRun(),
+    loadTimer: async ({ path, name }) => await latest.get(path)?.pages.get(name),
+  }
+  const isServed = (name: string): boolean => currentRuntime().discovery.directory.members(groupOfKind(name)).length > 0
+  const options = { calls, now: wallTime(), withErrors: true, isServed }
+  const trees = tops.slice(0, DRAWN_TREES).map(async ({ ref }) => await readTree(options, ref.kind.name, ref.key))
+  const lines = (await Promise.all(trees)).flat().map(drawRow)
+  if (tops.length > DRAWN_TREES) lines.push(`  … ${tops.length - DRAWN_TREES} more runs`)
+  return lines.join('\n')
+}
+
+function drawRow({ depth, type, name, workflow, status, attempt, error }: TreeRow): string {
+  const label = type === 'run' ? `${workflow} ${JSON.stringify(name)}` : `${type} ${name}`
+  const notes = [status, attempt && `attempt ${attempt}`, error].filter(Boolean).join(', ')
+  return '  '.repeat(depth + 1) + visible(type === 'omitted' ? `… ${name}` : `${label}: ${notes}`)
 }
