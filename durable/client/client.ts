@@ -11,7 +11,7 @@ import { actingUser } from '../../rpc/access/users.ts'
 import { type Layered, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { CallScope, isUsersCall } from '../../rpc/caller/call-scope.ts'
 import { CALL_BY_ID } from '../../rpc/caller/portal.ts'
-import { refusesFunction, wasRefused } from '../../rpc/caller/refusals.ts'
+import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { atCallSite } from '../../rpc/codec/call-site.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { isQuery } from '../kind/address.ts'
@@ -24,7 +24,6 @@ import {
   IDEMPOTENT_MS,
   isAnswer,
   LIST,
-  mayHaveCommitted,
   PRESENCE,
   type QueryRequest,
   READ,
@@ -44,6 +43,7 @@ import { routed } from './choose-view.ts'
 import { CallWindow } from './call-window.ts'
 import type * as Queries from './queries.ts'
 import { streamFromReplicas } from './replica-stream.ts'
+import { afterError, afterReply, type Round } from './round.ts'
 import type { SharedWatches } from './shared-watches.ts'
 import { isStart, Starter } from './starter.ts'
 
@@ -130,25 +130,18 @@ export class EntityClient {
     return () => waits?.splice(waits.indexOf(path), 1)
   }
 
-  /** Makes the attempts of one call. */
+  /** Makes the attempts of one call. round.ts decides what follows each, so that the call commits once. */
   async call({ kind, key, path }: Target, request: CallRequest, options: Options): Promise<unknown> {
     const { name, args, parent, starter, startOrder, unanswered } = request
-    const { signals, timeoutMs = ENTITY_CALL_MS, graceMs } = options
     const functionId = `${kind}#${name}`
     const chain = parent?.chainTo(path) ?? []
     const callId = unanswered?.callId ?? newId()
     const replicas = this.directory.replicasOf(kind)
-    // The error of a nested call may reach a guest or a user, who must not learn which keys a function calls.
-    const doing = parent === undefined ? `calling ${functionId} of ${showKey(key)}` : `calling ${functionId}`
-    const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs, graceMs }, doing)
-    scope.isUsers = isUsersCall(functionId, scope.opener)
-    scope.key = key
+    const scope = openCallScope(functionId, key, request, options)
     const attempts = new Attempts(replicas, purposeOf(functionId, scope), key, scope)
-    // docs/internals/commit-once.md explains how rounds and repeats make a call commit once.
-    let round = 0
+    let round: Round = { number: 0, isRepeat: unanswered !== undefined }
     let expires = unanswered?.expires ?? 0
-    let isRepeat = unanswered !== undefined
-    if (isRepeat) attempts.countUnanswered()
+    if (round.isRepeat) attempts.countUnanswered()
     let { order } = options
     parent?.waits.push(path)
     try {
@@ -157,12 +150,12 @@ export class EntityClient {
       for (;;) {
         const replica =
           attempts.nextNow() ?? (await (starter?.canStore === true ? attempts.nextIfAny() : attempts.next()))
-        if (!isRepeat) expires = Math.ceil(Math.max(wallTime(), this.#purged.get(kind) ?? 0) + timeoutMs + 1)
+        if (!round.isRepeat) expires = this.#newExpiry(kind, options)
         const withId = idOfEnvelope(request, options, expires)
-        const fields = [key, callId, round, expires, isRepeat, withId, chain] as const
+        const fields = [key, callId, round.number, expires, round.isRepeat, withId, chain] as const
         const envelope: Envelope =
           startOrder !== undefined ? [...fields, order, startOrder] : order === undefined ? fields : [...fields, order]
-        order &&= [order[0], order[1], order[2], false]
+        order &&= asSentBefore(order)
         let reply: Reply
         if (replica === undefined) reply = await attempts.atOwnStore(() => starter!.store(name, envelope, args))
         else {
@@ -176,7 +169,7 @@ export class EntityClient {
             reply = await this.send(replicas, replica, functionId, [envelope, ...args], scope)
           } catch (error) {
             attempts.failed(replica, error)
-            isRepeat ||= !wasRefused(error)
+            round = afterError(round, error)
             continue
           } finally {
             window.release(path)
@@ -184,24 +177,17 @@ export class EntityClient {
           }
         }
         if (isAnswer(reply)) {
-          if (reply[1] === true && options.id === undefined) parent?.skipped.push(functionId)
-          if (reply[1] === false && options.id === undefined) parent?.of.step?.warnOfOtherCall(functionId)
+          if (options.id === undefined) reportToParent(parent, functionId, reply[1])
           return reply[0]
         }
-        if (reply?.code === 'SPENT') {
-          round += 1
-          isRepeat = false
-        } else if (reply?.code === 'STALE') await attempts.pause()
-        else if (reply?.code === 'EXPIRED') {
-          this.#purged.set(kind, Math.max(this.#purged.get(kind) ?? 0, reply.purged ?? 0))
-          // Its receipt may have been purged, so another attempt could commit a second time.
-          if (isRepeat) throw new StoreFailed(reply.message)
-          await attempts.pause()
-        } else {
-          if (replica === undefined) await attempts.storeRefused(reply)
-          else attempts.refused(replica, reply)
-          isRepeat ||= mayHaveCommitted(reply)
-        }
+        if (reply?.code === 'EXPIRED') this.#recordPurged(kind, reply.purged)
+        const next = afterReply(round, reply)
+        round = next.round
+        if (next.action === 'fail') throw new StoreFailed(reply.message)
+        if (next.action === 'retry') continue
+        if (next.action === 'backOff') await attempts.pause()
+        else if (replica === undefined) await attempts.storeRefused(reply)
+        else attempts.refused(replica, reply)
       }
     } catch (error) {
       throw atCallSite(replicas.router.count(attempts.explain(error)))
@@ -209,6 +195,15 @@ export class EntityClient {
       parent?.waits.splice(parent.waits.indexOf(path), 1)
       scope.close()
     }
+  }
+
+  /** When a new receipt may be purged: after the call's timeout, and later than all that the store has purged. */
+  #newExpiry(kind: string, { timeoutMs = ENTITY_CALL_MS }: Options): number {
+    return Math.ceil(Math.max(wallTime(), this.#purged.get(kind) ?? 0) + timeoutMs + 1)
+  }
+
+  #recordPurged(kind: string, purged: number | undefined): void {
+    this.#purged.set(kind, Math.max(this.#purged.get(kind) ?? 0, purged ?? 0))
   }
 
   async #readAnyRelease(kind: string, key: string, { signals, timeoutMs = ENTITY_CALL_MS }: Options): Promise<unknown> {
@@ -386,6 +381,26 @@ export class EntityClient {
       portal.stream(functionId, routed(argument(), scope))
     return streamFromReplicas(this.directory.replicasOf(kind), { functionId, key, open }, scope)
   }
+}
+
+function openCallScope(functionId: string, key: string, { parent }: CallRequest, options: Options): CallScope {
+  const { signals, timeoutMs = ENTITY_CALL_MS, graceMs } = options
+  // The error of a nested call may reach a guest or a user, who must not learn which keys a function calls.
+  const doing = parent === undefined ? `calling ${functionId} of ${showKey(key)}` : `calling ${functionId}`
+  const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs, graceMs }, doing)
+  scope.isUsers = isUsersCall(functionId, scope.opener)
+  scope.key = key
+  return scope
+}
+
+function asSentBefore([token, after, closes]: CallOrder): CallOrder {
+  return [token, after, closes, false]
+}
+
+/** Lets the calling function warn that its earlier attempt has made this call already, or a different call in its place. */
+function reportToParent(parent: Turn | undefined, functionId: string, isEarlier: boolean | undefined): void {
+  if (isEarlier === true) parent?.skipped.push(functionId)
+  if (isEarlier === false) parent?.of.step?.warnOfOtherCall(functionId)
 }
 
 /** Whether a step's request may wait for the end of an outage. One with a limit of its own may not. */
