@@ -8,7 +8,6 @@ import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { Self } from '../kind/entity-types.ts'
 import { Kind } from '../kind/kind.ts'
 import type { Envelope, Reply } from '../kind/protocol.ts'
 import { checkRootKey } from '../kind/run-names.ts'
@@ -24,7 +23,7 @@ import type { Store } from '../store/store.ts'
 import { Batcher, storeRefusal } from '../transaction/batches.ts'
 import { callOf, withCheckedArguments } from '../transaction/call.ts'
 import { Calls } from '../transaction/calls.ts'
-import { Transaction } from '../transaction/transaction.ts'
+import type { Transaction } from '../transaction/transaction.ts'
 import { newId } from '../transaction/turn.ts'
 import { checkStart } from '../workflow/format/check-start.ts'
 import { never } from '../workflow/replay/effects.ts'
@@ -117,16 +116,17 @@ export class StoredStarts {
   #standInFor(kind: Kind, { location }: Store): Kind {
     const known = this.#standIns.get(kind)
     if (known !== undefined) return known
-    const start = (self: Self<unknown>, requests: Requests | undefined, ...args: unknown[]): boolean =>
+    const start = (self: Transaction, requests: Requests | undefined, ...args: unknown[]): boolean =>
       this.#start(kind, self, requests, args, undefined)
     const startWith = (
-      self: Self<unknown>,
+      self: Transaction,
       requests: Requests | undefined,
       options: RunStartOptions,
       ...args: unknown[]
     ): boolean => this.#start(kind, self, requests, args, modeOf(readStartOptions(options)))
     const options = { initial: kind.initial, args: { start: kind.schemasOf('start') } }
-    const standIn = new Kind(kind.meta, kind.name, new Map(Object.entries({ start, startWith })), options, kind)
+    const functions = new Map(Object.entries({ start, startWith })) as Kind['functions']
+    const standIn = new Kind(kind.meta, kind.name, functions, options, kind)
     this.#standIns.set(kind, standIn)
     areaLog('store').warn(
       `starts of '${kind.name}' wait in ${location} until an actor has that workflow in its modules`,
@@ -136,7 +136,7 @@ export class StoredStarts {
 
   #start(
     kind: Kind,
-    self: Self<unknown>,
+    self: Transaction,
     requests: Requests | undefined,
     args: readonly unknown[],
     mode: StartMode | undefined,
@@ -159,16 +159,16 @@ export class StoredStarts {
     const origin = { trace: currentTracing()?.trace, order: [ticket, after] as const }
     if (isRequest) {
       const payload = encodeValue({ type: 'start', args, mode, origin }, `the start of ${kind.name}`)
-      Transaction.addRequest(self, numberAfter(requests.last, newId()), [ticket, payload])
+      self.addRequest(numberAfter(requests.last, newId()), [ticket, payload])
     } else {
-      const send = Transaction.sendTo(self, kind.name, self.key, startCall(args, origin, mode))
+      const send = self.sendTo(kind.name, self.key, startCall(args, origin, mode))
       if (replaces && run.begunAt === undefined) run.replacingSend = send
     }
     return true
   }
 
-  #orderOf({ name }: Kind, self: Self<unknown>): StartOrder {
-    const [ticket, after = this.#lastTickets.get(name)] = Transaction.startOrderOf(self) ?? [nextTicket(self.now)]
+  #orderOf({ name }: Kind, self: Transaction): StartOrder {
+    const [ticket, after = this.#lastTickets.get(name)] = self.startOrder ?? [nextTicket(self.now)]
     return [ticket, after !== undefined && this.#duplicates.has(after) ? this.#duplicates.get(after) : after]
   }
 }

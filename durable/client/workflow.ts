@@ -8,7 +8,7 @@ import { currentUser } from '../../rpc/callee/current-user.ts'
 import type { BulkAct } from '../admin/change-runs.ts'
 import { checkFilter } from '../kind/check-filter.ts'
 import type { EntityRequest } from '../kind/entity-options.ts'
-import type { Self } from '../kind/entity-types.ts'
+import type { EntityFunction } from '../kind/entity-types.ts'
 import type { Flow } from '../kind/flow-types.ts'
 import { Kind, KIND } from '../kind/kind.ts'
 import type { ReceivedValues, SentValues, SignalSchemas, TypedWorkflow } from '../kind/page-types.ts'
@@ -22,6 +22,7 @@ import type { BulkStarts, RunRequest, RunStartOptions, Workflow, WorkflowOptions
 import { replicaHere } from '../replica/replica-state.ts'
 import { packTree, pathOf } from '../store/format.ts'
 import { RUN_INDEXES } from '../store/index-use.ts'
+import type { Transaction } from '../transaction/transaction.ts'
 import { offerToCheck } from '../workflow/check/trial-channel.ts'
 import { runForUser, viewChoices } from '../workflow/format/for-users.ts'
 import { MESSAGE_NAMES } from '../workflow/format/messages.ts'
@@ -114,9 +115,10 @@ function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind 
   const { allow, view, args: schemas, indexes = [], fieldsVersion, publicFields } = definition
   const fields = definition.fields === undefined ? fieldsOf : fieldsWith(name, definition.fields)
   const functions = MESSAGE_NAMES.map((functionName) => {
-    const fn = (self: Self<unknown>, ...args: unknown[]): unknown =>
+    const fn = (self: Transaction, ...args: unknown[]): unknown =>
       replicaHere().runs.apply(kind, self, { name: functionName, args })
-    return [functionName, fn] as const
+    // Every `self` is a Transaction, but kind/ lies below that type.
+    return [functionName, fn as EntityFunction<unknown>] as const
   })
   // An `allow` that admits a user to a key does not expect that user to replace its run.
   const allowsRun = (request: EntityRequest<unknown>): boolean =>
@@ -140,6 +142,7 @@ function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind 
   }
   const runRows: Kind['runRows'] = {
     viewChoices: (shown, user, tag) => viewChoices(kind, shown as RunState, user, tag),
+    pack: packTree,
     packedInitial: packTree(newRun()),
     newestVersion: RUN_VERSION,
     versionOf: (state) => versionOf(state as Run),

@@ -2,6 +2,7 @@ import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { Schemas } from '../../rpc/functions/check-arguments.ts'
+import { pack } from '../store/format.ts'
 import type { Store } from '../store/store.ts'
 import type { EntityMigration, EntityOptions, EntityRetryOptions, EntityScheduleOptions } from './entity-options.ts'
 import type { EntityFunction } from './entity-types.ts'
@@ -37,15 +38,20 @@ interface Migration {
   readonly args: ReadonlyMap<unknown, (...old: unknown[]) => unknown>
 }
 
+/** How a kind's states are stored. An entity's version counts its migrations, and a run's follows from its state. */
+interface StateFormat {
+  readonly pack: (state: unknown) => string
+  readonly versionOf: (state: unknown) => number
+  /** This code refuses rows with a higher version. */
+  readonly newestVersion: number
+}
+
 /** How the rows of runs differ from those of entities. */
-interface RunRows {
+interface RunRows extends StateFormat {
   /** For a gateway with a `showError`. It takes a state as callers see it, and returns undefined if that has no error. */
   readonly viewChoices: (shown: unknown, user: string, tag: string) => ViewChoices | undefined
   /** It spares each start an encoding and a copy, because `initial` always returns a new object. */
   readonly packedInitial: string
-  /** A row's version follows from its state, and not from migrations. */
-  readonly newestVersion: number
-  readonly versionOf: (state: unknown) => number
   /** Whether a row lacks the arguments that its fields need. A commit then leaves its fields to the repair. */
   readonly lacksArguments: (state: unknown) => boolean
   readonly withArguments: (state: unknown, path: string, store: Store) => Promise<unknown>
@@ -64,6 +70,7 @@ export class Kind {
   readonly functions: ReadonlyMap<string, EntityFunction<unknown>>
   readonly initial: () => unknown
   readonly migrations: readonly Migration[]
+  readonly stateFormat: StateFormat
   readonly schedules: readonly Schedule[]
   readonly fields: EntityOptions<unknown>['fields']
   readonly fieldsVersion: EntityOptions<unknown>['fieldsVersion']
@@ -98,6 +105,7 @@ export class Kind {
     this.functions = functions
     this.initial = options.initial
     this.migrations = (options.migrations ?? []).map((migration) => this.#longForm(migration))
+    this.stateFormat = this.runRows ?? entityFormat(this.migrations.length)
     this.fields = options.fields
     this.fieldsVersion = options.fieldsVersion
     this.indexes = options.indexes ?? []
@@ -162,6 +170,10 @@ export class Kind {
   #byFunction<T>(byName: Readonly<Record<string, T | undefined>> = {}): Map<unknown, T> {
     return new Map(Object.entries(byName).map(([name, value]) => [this.functions.get(name), value!]))
   }
+}
+
+function entityFormat(version: number): StateFormat {
+  return { pack: (state) => pack(state, 'state'), versionOf: () => version, newestVersion: version }
 }
 
 /** The key under which a handle has its {@link Kind}. */

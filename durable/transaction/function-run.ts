@@ -94,7 +94,7 @@ export class FunctionRun {
     const turn = this.#turn
     turn.throwIfCancelled()
     if (turn.waits.length > 0) throw unawaitedCall(call, turn.waits[0]!)
-    const changes = Transaction.changesOf(this.#self!, call.timer)
+    const changes = this.#self!.finish()
     if (storesResult(call, changes !== undefined)) this.result = encodeResult(call, value)
     this.changes = changes
     this.reply = [value]

@@ -20,7 +20,6 @@ import type { WorkflowRun } from '../kind/workflow-types.ts'
 import {
   MAX_STATE_BYTES,
   pack,
-  packTree,
   pathOf,
   SEND_PREFIX,
   storedText,
@@ -79,7 +78,10 @@ export interface Changes {
   readonly run?: unknown
 }
 
-/** The `self` of one run of a function. It changes nothing but itself. */
+/**
+ * The `self` of one run of a function. It collects the function's changes, and writes nothing. Users' functions see it as
+ * {@link Self}. The other methods are for the handlers of a workflow's messages.
+ */
 export class Transaction implements Self<unknown> {
   readonly key: string
   readonly user: string | undefined
@@ -141,14 +143,14 @@ export class Transaction implements Self<unknown> {
   send(to: Entity<never>, fn: unknown, ...args: unknown[]): void {
     const kind = (to as { [KIND]?: Kind } | undefined)?.[KIND]
     if (kind === undefined) throw new InvalidArgument(`send takes the result of get(key) first, got ${showGiven(to)}`)
-    Transaction.sendTo(this, kind.name, to.key, callOf(kind, fn, args))
+    this.sendTo(kind.name, to.key, callOf(kind, fn, args))
   }
 
   start(run: WorkflowRun, ...args: unknown[]): void {
     const { key } = checkRun('start', run)
     checkRootKey(key)
     const origin = { user: this.user, trace: currentTracing()?.trace }
-    Transaction.startRun(this, run, args, origin)
+    this.startRun(run, args, origin)
     const { path, name } = this.#sends!.at(-1)!
     this.#startedRuns ??= []
     this.#startedRuns.push([path, name])
@@ -161,7 +163,7 @@ export class Transaction implements Self<unknown> {
       why: `the run ${JSON.stringify(key)} of ${workflow} was cancelled`,
     }
     const args: Parameters<RunRequests['$stop']> = ['cancel', reason, undefined, nextTicket(this.now)]
-    Transaction.sendTo(this, workflow, key, { name: '$stop', args, version: 0 })
+    this.sendTo(workflow, key, { name: '$stop', args, version: 0 })
   }
 
   setTimer(name: string, when: number | Date, fn: unknown, ...args: unknown[]): void {
@@ -193,97 +195,92 @@ export class Transaction implements Self<unknown> {
   }
 
   /** Like {@link send}, for a kind whose code this process may lack. Returns the send's stored name. */
-  static sendTo(given: Self<unknown>, kind: string, key: string, call: StoredCall): string {
-    const self = given as Transaction
-    self.#context.checkTarget(kind)
-    const timer = self.#schedule(pathOf(kind, key), undefined, self.now, call)
-    self.#sends ??= []
-    self.#sends.push(timer)
+  sendTo(kind: string, key: string, call: StoredCall): string {
+    this.#context.checkTarget(kind)
+    const timer = this.#schedule(pathOf(kind, key), undefined, this.now, call)
+    this.#sends ??= []
+    this.#sends.push(timer)
     return timer.name
   }
 
   /** Sends a run's start, in order with this row's other starts. */
-  static startRun(given: Self<unknown>, run: RunToStart, args: readonly unknown[], origin: Origin): void {
-    const self = given as Transaction
+  startRun(run: RunToStart, args: readonly unknown[], origin: Origin): void {
     const { workflow, key, [START_MODE]: mode } = run
-    self.#starts ??= self.#openStarts()
-    const order = self.#starts.next(workflow, mode, self.now)
-    Transaction.sendTo(self, workflow, key, startCall(args, order === undefined ? origin : { ...origin, order }, mode))
+    this.#starts ??= this.#openStarts()
+    const order = this.#starts.next(workflow, mode, this.now)
+    this.sendTo(workflow, key, startCall(args, order === undefined ? origin : { ...origin, order }, mode))
   }
 
   /** Stores a request to this row's run, as an application's transaction does. */
-  static addRequest(given: Self<unknown>, number: string, items: readonly unknown[]): void {
-    const self = given as Transaction
-    const page = self.#schedule(self.#turn.of.path, REQUEST_NAME + number, 0, {
+  addRequest(number: string, items: readonly unknown[]): void {
+    const page = this.#schedule(this.#turn.of.path, REQUEST_NAME + number, 0, {
       name: '$page',
       args: items,
       version: 0,
     })
-    const id = `${REQUEST_ID}${self.#kind.name}/${number}`
-    self.#sends ??= []
-    self.#sends.push(withStatus({ ...page, id }, { type: 'page', lastError: '' }))
+    const id = `${REQUEST_ID}${this.#kind.name}/${number}`
+    this.#sends ??= []
+    this.#sends.push(withStatus({ ...page, id }, { type: 'page', lastError: '' }))
   }
 
   /** The place of this call among its caller's starts, if it has one. */
-  static startOrderOf(given: Self<unknown>): StartOrder | undefined {
-    return (given as Transaction).#startOrder
+  get startOrder(): StartOrder | undefined {
+    return this.#startOrder
   }
 
   /** Calls back if this call changes something, when that is durable. After a failure of the store it does not, whatever was stored. */
-  static afterCommit(given: Self<unknown>, callback: () => void): void {
-    const self = given as Transaction
-    self.#afterCommit ??= []
-    self.#afterCommit.push(callback)
+  afterCommit(callback: () => void): void {
+    this.#afterCommit ??= []
+    this.#afterCommit.push(callback)
   }
 
   /** Stores a page of this row's journal. */
-  static setPage(given: Self<unknown>, index: number, items: readonly unknown[]): void {
-    const self = given as Transaction
-    self.#setPage(pageName(index), items)
+  setPage(index: number, items: readonly unknown[]): void {
+    this.#setPage(pageName(index), items)
   }
 
   /**
-   * What a function that has returned has changed, if anything.
+   * Returns what the function has changed, if anything. Call it once, after the function has returned.
    *
-   * @param fired the timer that has called it
    * @throws LimitExceeded, or InvalidArgument if the state cannot be stored
    */
-  static changesOf(self: Transaction, fired: StoreWrite['fired']): Changes | undefined {
-    if (fired !== undefined) self.#recordStartedRuns()
-    const state = self.#kind.runRows === undefined ? pack(self.state, 'state') : packTree(self.state)
-    const isSame = state === self.#before
-    if (isSame && !self.#isDeleted && self.#timers === undefined && self.#sends === undefined && fired === undefined)
+  finish(): Changes | undefined {
+    const fired = this.#fired
+    if (fired !== undefined) this.#recordStartedRuns()
+    const state = this.#kind.stateFormat.pack(this.state)
+    const isSame = state === this.#before
+    if (isSame && !this.#isDeleted && this.#timers === undefined && this.#sends === undefined && fired === undefined)
       return undefined
-    const { path, chain } = self.#turn.of
+    const { path, chain } = this.#turn.of
     // The error of a nested call may reach a user, who must not learn which keys a function calls.
     checkSize(
       state,
-      `the state of ${chain.length === 0 ? path : `a '${self.#kind.name}'`}`,
+      `the state of ${chain.length === 0 ? path : `a '${this.#kind.name}'`}`,
       'split it over several keys',
     )
-    const timers = self.#timers ?? new Map<string, StoredTimer | undefined>()
+    const timers = this.#timers ?? new Map<string, StoredTimer | undefined>()
     if (fired !== undefined && !timers.has(fired.name)) timers.set(fired.name, undefined)
     // The row's revision fences its timers too, so a timer needs a row.
-    const needsRow = self.#hasRow || !isSame || timers.values().some((timer) => timer !== undefined)
-    const version = self.#kind.runRows?.versionOf(self.state) ?? self.#kind.migrations.length
-    const fields = needsRow ? self.#fieldsToCommit(path) : undefined
-    self.#starts?.onReturned()
+    const needsRow = this.#hasRow || !isSame || timers.values().some((timer) => timer !== undefined)
+    const version = this.#kind.stateFormat.versionOf(this.state)
+    const fields = needsRow ? this.#fieldsToCommit(path) : undefined
+    this.#starts?.onReturned()
     return {
       state: needsRow ? state : undefined,
       version,
       fields,
-      clearsTimers: self.#isDeleted,
+      clearsTimers: this.#isDeleted,
       timers,
-      sends: self.#sends ?? [],
+      sends: this.#sends ?? [],
       fired,
-      afterCommit: self.#afterCommit,
-      run: self.#kind.runRows && self.state,
+      afterCommit: this.#afterCommit,
+      run: this.#kind.runRows && this.state,
     }
   }
 
   #openStarts(): SentStarts {
     const starts = new SentStarts(this.#context, this.#turn.of.path, this.#row)
-    Transaction.afterCommit(this, () => starts.onCommitted())
+    this.afterCommit(() => starts.onCommitted())
     return starts
   }
 
@@ -390,7 +387,7 @@ export function shownStateOf(kind: Kind, row: Omit<Row, 'rev'>): unknown {
 }
 
 export function refuseNewer(kind: Kind, path: string, version: number): Refusal | undefined {
-  if (version <= (kind.runRows?.newestVersion ?? kind.migrations.length)) return undefined
+  if (version <= kind.stateFormat.newestVersion) return undefined
   const versions = `has version ${version}, but this code has migrations up to ${kind.migrations.length}`
   return { code: 'STATE_TOO_NEW', message: `the state of ${JSON.stringify(path)} ${versions}: run the newer code` }
 }

@@ -1,10 +1,10 @@
 // The handler of each message in messages.ts.
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import type { Self } from '../kind/entity-types.ts'
 import type { Kind } from '../kind/kind.ts'
 import { isQueueKey } from '../kind/run-names.ts'
 import type { StartOrder } from '../kind/run-requests.ts'
 import { willFire } from '../store/timer-status.ts'
+import type { Transaction } from '../transaction/transaction.ts'
 import { passDeadlines } from './format/deadlines.ts'
 import { applyRequest, postponeTimer, timeOfRequest } from './inbox/apply-request.ts'
 import type { MessageName, QueueMessages, RunMessages } from './format/messages.ts'
@@ -72,7 +72,7 @@ export interface Message {
 }
 
 /** Runs a message's handler on the row of a run or a queue, and then settles that row. */
-export function applyMessage(kind: Kind, host: RunHost, self: Self<unknown>, message: Message): unknown {
+export function applyMessage(kind: Kind, host: RunHost, self: Transaction, message: Message): unknown {
   if (isQueueKey(self.key)) return handle(new queue.QueueRow(kind, host, self), OF_QUEUES, message)
   const row = new RunRow(kind, host, self)
   const lookUp = message.name === '$timer' ? lookForRequests(row) : undefined

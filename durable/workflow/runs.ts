@@ -7,7 +7,6 @@ import type { Member } from '../../patterns/service/member.ts'
 import type { ChangeNotices } from '../feed/change-notices.ts'
 import type { Watches } from '../feed/watches.ts'
 import type { FieldUpkeep } from '../fields/upkeep.ts'
-import type { Self } from '../kind/entity-types.ts'
 import { type Kind, kinds } from '../kind/kind.ts'
 import type { Refusal, Reply } from '../kind/protocol.ts'
 import { isQueueKey } from '../kind/run-names.ts'
@@ -22,6 +21,7 @@ import type { StoreClock } from '../store/store-clock.ts'
 import type { Store, StoreWrite } from '../store/store.ts'
 import type { Owners } from '../timers/owners.ts'
 import type { Calls } from '../transaction/calls.ts'
+import type { Transaction } from '../transaction/transaction.ts'
 import { abortStepsWhenCutOff } from './driver/cut-off.ts'
 import { Drivers } from './driver/drivers.ts'
 import { Follower } from './driver/follower.ts'
@@ -131,7 +131,7 @@ export class Runs implements RunHost {
   }
 
   /** Handles a message within the transaction of its row. */
-  apply(kind: Kind, self: Self<unknown>, message: Message): unknown {
+  apply(kind: Kind, self: Transaction, message: Message): unknown {
     return applyMessage(kind, this, self, message)
   }
 

@@ -1,7 +1,6 @@
 // The journal of an ended run while a retry edits it. Nothing is stored until `save`.
 import { decode } from '../../../rpc/codec/codec.ts'
 import { baseNameOf, childNameOf, joinId, startId } from '../../kind/run-names.ts'
-import { Transaction } from '../../transaction/transaction.ts'
 import {
   type ChildEntry,
   encodeValue,
@@ -134,7 +133,7 @@ export class Draft {
     this.#write(oldArguments, undefined)
     for (const [page, lines] of Map.groupBy(this.#lines, (line) => line.page)) {
       if (page === run.pages) run.tail = bytesOf(lines)
-      else if (this.#changedPages.has(page)) Transaction.setPage(self, page, bytesOf(lines))
+      else if (this.#changedPages.has(page)) self.setPage(page, bytesOf(lines))
     }
     const kept = bytesOf(this.#lines)
     run.entries = (run.round?.firstEntry ?? 0) + kept.length

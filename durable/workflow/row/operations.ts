@@ -4,7 +4,6 @@ import { hashText } from '../../../patterns/service/balancer.ts'
 import { baseNameOf, childNameOf, treePrefix } from '../../kind/run-names.ts'
 import type { Parent } from '../../kind/run-requests.ts'
 import { isSameReplica } from '../../routing/replica-id.ts'
-import { Transaction } from '../../transaction/transaction.ts'
 import { cancelOf, cancelOfChildren, isCancelled } from '../format/cancels.ts'
 import { slowCaughtCancels } from './caught-cancels.ts'
 import { isReady, overdueAround } from '../format/deadlines.ts'
@@ -268,7 +267,7 @@ function startChild(row: RunRow, operation: StartOperation): void {
   if (cancelOfChildren(run, nursery, kind.name) !== undefined) return record(row, operation)
   const origin = { user: run.user, trace: run.trace, parent: parentOf(row, nursery, childNameOf(id)) }
   const key = treePrefix(kind.name, self.key) + id
-  if (nursery.generation === undefined) Transaction.startRun(self, { workflow, key }, args, origin)
+  if (nursery.generation === undefined) self.startRun({ workflow, key }, args, origin)
   else row.send(workflow, key, '$retryChild', args, origin, retryOf(nursery, operation))
   nursery.started = countEnded(nursery) + nursery.open + 1
   nursery.open += 1

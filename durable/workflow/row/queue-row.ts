@@ -1,7 +1,6 @@
 // The rows of a queue, and the handlers of their messages. They are of the workflow's own kind, under reserved keys.
 import { InvalidArgument, LimitExceeded } from '../../../node/errors/errors.ts'
 import { pageName } from '../../store/timer-names.ts'
-import { Transaction } from '../../transaction/transaction.ts'
 import { asRun } from '../format/run.ts'
 import { WorkflowRow } from './workflow-row.ts'
 import type { OldQueue, OldRequest, QueueState, SpentToken, StoredWindow } from '../format/queue-state.ts'
@@ -34,7 +33,7 @@ export function storeWindow(row: QueueRow, window: StoredWindow, page: readonly 
   const old = row.state.window
   if (old?.epoch !== window.epoch) return false
   for (let index = old.firstPage; index < window.firstPage; index++) row.deletePage(pageName(index))
-  if (page !== undefined) Transaction.setPage(row.self, window.endPage - 1, page)
+  if (page !== undefined) row.self.setPage(window.endPage - 1, page)
   row.state.window = window
   return true
 }

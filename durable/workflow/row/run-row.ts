@@ -5,7 +5,6 @@ import { decode } from '../../../rpc/codec/codec.ts'
 import type { Cancel } from '../../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../../kind/run-state.ts'
 import { isSameReplica, type ReplicaId } from '../../routing/replica-id.ts'
-import { Transaction } from '../../transaction/transaction.ts'
 import { newId } from '../../transaction/turn.ts'
 import { cancelOfChildren } from '../format/cancels.ts'
 import { storeOldNames } from '../format/changes.ts'
@@ -76,7 +75,7 @@ export class RunRow extends WorkflowRow {
   /** Moves the journal's tail to a page. */
   closePage(): void {
     const { run } = this
-    Transaction.setPage(this.self, run.pages, run.tail)
+    this.self.setPage(run.pages, run.tail)
     run.pages += 1
     run.tail = []
   }

@@ -10,7 +10,6 @@ import { hasEnded } from '../../kind/run-state.ts'
 import { modeOf, readStartOptions } from '../../kind/start-options.ts'
 import { nextTicket, RECENT_START_MS } from '../../kind/start-order.ts'
 import type { RunStartOptions } from '../../kind/workflow-types.ts'
-import { Transaction } from '../../transaction/transaction.ts'
 import { newId } from '../../transaction/turn.ts'
 import { checkStart } from '../format/check-start.ts'
 import { logForUsers } from '../format/for-users.ts'
@@ -96,7 +95,7 @@ function startForCaller(row: RunRow, args: readonly unknown[], mode: StartMode |
 }
 
 function orderOfCall({ self, kind, now }: RunRow): StartOrder | undefined {
-  const sent = Transaction.startOrderOf(self)
+  const sent = self.startOrder
   if (sent === undefined || Math.abs(sent[0] / 1_000 - now) <= MAX_TICKET_OFFSET_MS) return sent
   const cause = "their caller's clock is over a minute from this replica's: synchronise the clocks"
   if (!isClockFaked()) warnRarely(kind, 'store', `starts of '${kind.name}' may run out of order, because ${cause}`)

@@ -3,7 +3,6 @@ import { hasEnded } from '../../kind/run-state.ts'
 import { fromBytes } from '../../store/format.ts'
 import { unpackCall } from '../../store/stored-call.ts'
 import { pageName } from '../../store/timer-names.ts'
-import { Transaction } from '../../transaction/transaction.ts'
 import { PageMissing } from '../format/journal.ts'
 import type { RunRow } from './run-row.ts'
 import type { Successor } from '../format/run.ts'
@@ -12,7 +11,7 @@ import type { Successor } from '../format/run.ts'
 const ARGUMENTS_PAGE = -1
 
 export function storeSuccessor(row: RunRow, args: readonly unknown[], successor: Successor): void {
-  Transaction.setPage(row.self, ARGUMENTS_PAGE, args)
+  row.self.setPage(ARGUMENTS_PAGE, args)
   row.run.successor = successor
   row.requireVersion()
   if (hasEnded(row.run)) row.callSuccessor()

@@ -1,9 +1,8 @@
-import type { Self } from '../../kind/entity-types.ts'
 import type { Kind } from '../../kind/kind.ts'
 import type { Definition } from '../../kind/workflow-definition.ts'
 import type { ReplicaId } from '../../routing/replica-id.ts'
 import { pathOf, TIMER_PREFIX } from '../../store/format.ts'
-import { Transaction } from '../../transaction/transaction.ts'
+import type { Transaction } from '../../transaction/transaction.ts'
 import type { LoadTimer } from '../format/journal.ts'
 import type { ArgumentsOf, MessageName } from '../format/messages.ts'
 import type { Assignment } from '../format/operation-types.ts'
@@ -45,10 +44,10 @@ export interface RunHost {
 export abstract class WorkflowRow {
   readonly kind: Kind
   readonly host: RunHost
-  readonly self: Self<unknown>
+  readonly self: Transaction
   readonly now: number
 
-  constructor(kind: Kind, host: RunHost, self: Self<unknown>) {
+  constructor(kind: Kind, host: RunHost, self: Transaction) {
     this.kind = kind
     this.host = host
     this.self = self
@@ -72,7 +71,7 @@ export abstract class WorkflowRow {
 
   /** Calls back when this transaction's changes are durable. */
   afterCommit(callback: () => void): void {
-    Transaction.afterCommit(this.self, callback)
+    this.self.afterCommit(callback)
   }
 
   /** @param name the stored name of a page, or of a call's record */
@@ -87,7 +86,7 @@ export abstract class WorkflowRow {
 
   /** Calls a function of a run or a queue after this commit. */
   send<Name extends MessageName>(workflow: string, key: string, name: Name, ...args: ArgumentsOf<Name>): void {
-    Transaction.sendTo(this.self, workflow, key, { name, args, version: 0 })
+    this.self.sendTo(workflow, key, { name, args, version: 0 })
   }
 
   /** Sets the row's timer, unless it has that time already. `Infinity` clears it. */
