@@ -42,14 +42,12 @@ import type { Scheduler } from '../timers/scheduler.ts'
 import { Timers } from '../timers/timers.ts'
 import { STALE, storeRefusal } from '../transaction/batches.ts'
 import { rowOf } from '../transaction/cache.ts'
-import { type Call, callOf, type Receipt, withCheckedArguments } from '../transaction/call.ts'
+import { callOf, type Receipt, withCheckedArguments } from '../transaction/call.ts'
 import { Calls } from '../transaction/calls.ts'
 import { ABANDON_AT_STOP_MS } from '../transaction/function-run.ts'
 import { KindCounts } from '../transaction/kind-counts.ts'
 import { refuseNewer, shownStateOf } from '../transaction/transaction.ts'
 import { readAsUser, refuseClosed } from '../transaction/user-access.ts'
-import type { Inbox } from '../workflow/inbox/inbox.ts'
-import { onceHost } from '../workflow/once/once-host.ts'
 import type { Runs } from '../workflow/runs.ts'
 import { findCycle } from './cycles.ts'
 import { FailingTimers, failureStats } from './failing-timers.ts'
@@ -93,10 +91,8 @@ export class Replica {
   /** By kind, for those that have fields. */
   readonly #upkeeps = new Map<string, FieldUpkeep>()
   #fieldsWarning: string | undefined
-  /** Set if it serves a workflow. */
+  /** Set if this replica serves a workflow. All its work on runs goes through this. */
   #runs: Runs | undefined
-  /** Set if it does so from PostgreSQL. */
-  #inbox: Inbox | undefined
   #queries: typeof Queries | undefined
   #presence: Presence | undefined
 
@@ -162,10 +158,10 @@ export class Replica {
       kinds: () => [...this.#served.keys()].filter((name) => this.#served.get(name)!.mismatch === undefined),
       countsOf: (kind) => this.#served.get(kind)!.counts,
       receiptTime: () => replicaStore.purger.now(),
-      catchUp: (work) => this.#inbox?.catchUpBefore(work),
+      catchUp: (work) => this.#runs?.catchUpBefore(work),
     })
     runtime.atEnd(async () => {
-      const last = [this.#calls.commits.idle(), this.#timers.idle(), this.#untilRunsIdle()]
+      const last = [this.#calls.commits.idle(), this.#timers.idle(), this.#runs?.untilIdle()]
       await waitAtMost(LAST_COMMIT_MS, Promise.all(last))
       await waitAtMost(LAST_HEARTBEAT_MS, this.#endHeartbeat())
       await store[Symbol.asyncDispose]()
@@ -208,13 +204,12 @@ export class Replica {
       onBegin: async () => {
         this.#watches.end(() => true)
         await this.#timers.drain()
-        await this.#untilRunsIdle()
+        await this.#runs?.untilIdle()
       },
     })
     this.#liveness.mesh.start()
     this.#timers.start()
     this.#runs?.start()
-    this.#inbox?.start(names.filter((name) => kinds.get(name)!.workflow !== undefined))
     for (const upkeep of this.#upkeeps.values()) upkeep.onJoined()
     for (const scheduler of this.#schedulers) scheduler.start({ scope, store: this.#store, timers: this.#timers })
   }
@@ -236,19 +231,20 @@ export class Replica {
         this.#refuseForClock() ??
         (isRepeat ? undefined : purger.refuseEarly(receipt!.expires))
       // A plain start spares the look-up, because the store refuses its commit while the run has requests.
-      if (name !== 'start' && this.#hasInbox(kind)) refusal ??= await this.#catchUp(kind, key)
+      const catchingUp = name !== 'start' && refusal === undefined ? this.#runs?.catchUp(kind, key) : undefined
+      if (catchingUp !== undefined) refusal = await catchingUp
       const checked = refusal === undefined ? withCheckedArguments(call) : call
       let reply = refusal ?? (await this.#calls.serve(checked instanceof Promise ? await checked : checked))
-      if (name === 'start' && reply === STALE) reply = (await this.#catchUp(kind, key)) ?? STALE
+      if (name === 'start' && reply === STALE) reply = (await this.#runs?.catchUp(kind, key)) ?? STALE
       // An earlier attempt may have committed unnoticed, if the store's answer was lost.
       if (isRepeat) this.#watches.publish(call.path)
-      if (isAnswer(reply) && reply[1] === true) this.#passStart(call)
+      if (isAnswer(reply) && reply[1] === true) this.#runs?.skipStart(call)
       if (isAnswer(reply)) counts.succeeded += 1
       else if (FAILURES.has(reply.code) || reply === mismatch) counts.failed += 1
       else counts.repeated += 1
       return reply
     } catch (error) {
-      this.#passStart(call)
+      this.#runs?.skipStart(call)
       counts.failed += 1
       throw error
     }
@@ -258,7 +254,7 @@ export class Replica {
   async read(kind: Kind, key: unknown, choicesTag?: string): Promise<Reply> {
     setServedKey(key)
     const user = currentUser()
-    const refusal = this.#refuse(kind, user) ?? (await this.#catchUp(kind, key))
+    const refusal = this.#refuse(kind, user) ?? (await this.#runs?.catchUp(kind, key))
     if (refusal !== undefined) return refusal
     const path = pathOf(kind.name, key)
     const row = await untilCancelled(currentScope(), this.#calls.loads.load({ path }).then(rowOf, storeRefusal))
@@ -272,7 +268,7 @@ export class Replica {
 
   async *watch(kind: Kind, key: unknown): AsyncGenerator<Reply, void> {
     setServedKey(key)
-    const refusal = this.#refuse(kind) ?? (await this.#catchUp(kind, key))
+    const refusal = this.#refuse(kind) ?? (await this.#runs?.catchUp(kind, key))
     if (refusal !== undefined) yield refusal
     else if (!this.#runtime.drain.hasBegun) yield* this.#watches.watch(kind, pathOf(kind.name, key))
   }
@@ -281,7 +277,7 @@ export class Replica {
   async *follow(kind: Kind, key: unknown, user: string | undefined, isForwarded: boolean): AsyncGenerator<Reply, void> {
     setServedKey(key)
     const ref = { kind, key: key as string, path: pathOf(kind.name, key) }
-    const refusal = this.#refuse(kind, user) ?? (await this.#catchUp(kind, key))
+    const refusal = this.#refuse(kind, user) ?? (await this.#runs?.catchUp(kind, key))
     if (refusal !== undefined) yield refusal
     else if (isForwarded || !this.#runtime.drain.hasBegun) yield* this.runs.follow(ref, user, isForwarded)
   }
@@ -386,7 +382,7 @@ export class Replica {
   async vitals(): Promise<{ entities: EntityStats[] }> {
     const failing = (await this.#failing.read()).filter((timer) => this.#timers.owners.isOwn(timer))
     await this.#runs?.stats.refresh()
-    const ofStore = [...this.#replicaStore.warnings(), ...(this.#inbox?.warnings() ?? [])]
+    const ofStore = [...this.#replicaStore.warnings(), ...(this.#runs?.warnings() ?? [])]
     const { standby } = this.#replicaStore
     const entities = [...this.#served].map(([kind, { stateVersion, counts, mismatch }]): EntityStats => {
       const isOfKind = (path: string): boolean => path.startsWith(`${kind}/`)
@@ -422,11 +418,6 @@ export class Replica {
     return { entities }
   }
 
-  /** Lets a caller's next start go on, after one that has failed or has only found its receipt. */
-  #passStart({ kind, startOrder }: Call): void {
-    if (startOrder !== undefined) this.runs.queueOf(kind).report(['passed', startOrder])
-  }
-
   async #openFields(withFields: readonly Kind[]): Promise<void> {
     if (withFields.length === 0) return
     const { FieldUpkeep } = await import('../fields/upkeep.ts')
@@ -454,6 +445,7 @@ export class Replica {
       directory: this.#directory,
       liveness: this.#liveness,
       store: this.#store,
+      schema: this.schema,
       calls: this.#calls,
       owners: this.#timers.owners,
       watches: this.#watches,
@@ -461,28 +453,7 @@ export class Replica {
       upkeeps: new Map(workflows.map(({ name }) => [name, this.#upkeeps.get(name)!])),
       clock: this.#replicaStore.clock,
     })
-    onceHost.set(this.#runtime, { store: this.#store, schema: this.schema, calls: this.#runs.calls })
     await this.#runs.open()
-    await this.#openInbox()
-  }
-
-  async #openInbox(): Promise<void> {
-    const stored = await this.schema?.inbox?.(this.#store.id)
-    if (stored === undefined) return
-    const { Inbox } = await import('../workflow/inbox/inbox.ts')
-    const { scope } = this.#runtime
-    const { clock } = this.#replicaStore
-    this.#inbox = new Inbox({ scope, stored, calls: this.#calls, clock, host: this.runs, owners: this.#timers.owners })
-    this.runs.hasRequests = this.#inbox.hasRequests
-  }
-
-  #hasInbox(kind: Kind): boolean {
-    return this.#inbox !== undefined && kind.workflow !== undefined
-  }
-
-  /** Applies what transactions have asked of a run. */
-  async #catchUp(kind: Kind, key: unknown): Promise<Refusal | undefined> {
-    return this.#hasInbox(kind) ? await this.#inbox!.catchUp(pathOf(kind.name, key)) : undefined
   }
 
   async #endHeartbeat(): Promise<void> {
@@ -492,10 +463,6 @@ export class Replica {
       // Other replicas find it silent, and delete it.
       areaLog('store').debug(`this replica's heartbeat stays in the store: ${describeError(error)}`)
     }
-  }
-
-  async #untilRunsIdle(): Promise<void> {
-    await this.#runs?.drivers.untilIdle()
   }
 
   #onCommit(write: StoreWrite, sentAt: number, run: unknown): void {

@@ -15,17 +15,22 @@ import { isOnTrial } from '../kind/trial-variable.ts'
 import type { Liveness } from '../routing/liveness.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { isSameReplica, ownReplicaId, type ReplicaId } from '../routing/replica-id.ts'
-import { splitPath } from '../store/format.ts'
+import { pathOf, splitPath } from '../store/format.ts'
+import type { StoreSchema } from '../store/migrations.ts'
 import { RetryLog, storeTask } from '../store/retry-log.ts'
 import type { StoreClock } from '../store/store-clock.ts'
 import type { Store, StoreWrite } from '../store/store.ts'
 import type { Owners } from '../timers/owners.ts'
+import type { Work } from '../timers/work.ts'
+import type { Call } from '../transaction/call.ts'
 import type { Calls } from '../transaction/calls.ts'
 import type { Transaction } from '../transaction/transaction.ts'
 import { abortStepsWhenCutOff } from './driver/cut-off.ts'
 import { Drivers } from './driver/drivers.ts'
 import { Follower } from './driver/follower.ts'
 import { applyMessage, type Message } from './functions.ts'
+import type { Inbox } from './inbox/inbox.ts'
+import { onceHost } from './once/once-host.ts'
 import type { LoadTimer } from './format/journal.ts'
 import { decodeRun, LocalCalls, refOf, type RunRef } from './format/local-calls.ts'
 import type { Assignment } from './format/operation-types.ts'
@@ -46,6 +51,7 @@ export interface RunsOptions {
   readonly runtime: ActorRuntime
   readonly directory: ReplicaDirectory
   readonly store: Store
+  readonly schema: StoreSchema | undefined
   readonly calls: Calls
   readonly liveness: Liveness
   readonly owners: Owners
@@ -64,12 +70,13 @@ export class Runs implements RunHost {
   readonly loadTimer: LoadTimer
   /** Set if the check of the open runs at its start was incomplete. */
   trialWarning: string | undefined
-  hasRequests: RunHost['hasRequests']
   readonly #options: RunsOptions
   readonly #log: RetryLog
   readonly #sweeper: Sweeper
   /** By workflow. */
   readonly #queues = new Map<string, Queue>()
+  /** Set in PostgreSQL, where applications' transactions can make requests to runs. */
+  #inbox: Inbox | undefined
 
   constructor(options: RunsOptions) {
     const { runtime, store, upkeeps, owners, liveness, clock } = options
@@ -109,13 +116,21 @@ export class Runs implements RunHost {
     return ownReplicaId(this.#options.runtime)
   }
 
+  get hasRequests(): RunHost['hasRequests'] {
+    return this.#inbox?.hasRequests
+  }
+
   /** Reads the pauses. In a release that starts on trial, it checks that the open runs fit. @throws GreenroomError `RUNS_DO_NOT_FIT` */
   async open(): Promise<void> {
-    // After a failure, runs are queued until a poll has read them.
+    const { runtime, store, schema } = this.#options
+    onceHost.set(runtime, { store, schema, calls: this.calls })
+    // If this read fails, runs are queued until a poll has read the pauses.
     await Promise.allSettled(this.#queues.values().map(async ({ pauses }) => await pauses.read()))
-    if (!isOnTrial()) return
-    const { checkOpenRuns } = await import('./check/trial.ts')
-    this.trialWarning = await checkOpenRuns(this)
+    if (isOnTrial()) {
+      const { checkOpenRuns } = await import('./check/trial.ts')
+      this.trialWarning = await checkOpenRuns(this)
+    }
+    await this.#openInbox()
   }
 
   /** Runs until the actor is cancelled. */
@@ -128,6 +143,30 @@ export class Runs implements RunHost {
     storeTask(scope, 'polling the queues', QUEUE_POLL_MS, () => this.#pollQueues()).wake()
     this.#sweeper.start()
     abortStepsWhenCutOff({ runtime, directory, liveness, drivers: this.drivers, workflows })
+    this.#inbox?.start(workflows)
+  }
+
+  async untilIdle(): Promise<void> {
+    await this.drivers.untilIdle()
+  }
+
+  warnings(): string[] {
+    return this.#inbox?.warnings() ?? []
+  }
+
+  /** Applies the requests that applications' transactions have made to a run. Returns no promise if there can be none. */
+  catchUp(kind: Kind, key: unknown): Promise<Refusal | undefined> | undefined {
+    return kind.workflow && this.#inbox?.catchUp(pathOf(kind.name, key))
+  }
+
+  /** Like {@link catchUp}, for the requests that are older than a send. @throws StoreFailed */
+  catchUpBefore(work: Work): Promise<void> | undefined {
+    return this.#inbox?.catchUpBefore(work)
+  }
+
+  /** Tells the dispatcher, which keeps a caller's starts in order, not to wait for a start that has queued nothing. */
+  skipStart({ kind, startOrder }: Call): void {
+    if (startOrder !== undefined) this.queueOf(kind).report(['passed', startOrder])
   }
 
   /** Handles a message within the transaction of its row. */
@@ -218,6 +257,14 @@ export class Runs implements RunHost {
   async takeHints(peer: string, sent: unknown): Promise<void> {
     const news = readQueueNews(sent)
     await this.#queues.get(news.workflow)?.receive(peer, news)
+  }
+
+  async #openInbox(): Promise<void> {
+    const { runtime, store, schema, calls, clock, owners } = this.#options
+    const stored = await schema?.inbox?.(store.id)
+    if (stored === undefined) return
+    const { Inbox } = await import('./inbox/inbox.ts')
+    this.#inbox = new Inbox({ scope: runtime.scope, stored, calls, clock, host: this, owners })
   }
 
   /** A run with a slot stays at its replica. Its commits, step after step, could keep a cancel from ever committing here. */
