@@ -76,6 +76,12 @@ interface Watched {
   readonly key: string
 }
 
+/** Lets `checkWorkflows` see whether its scenario polls or waits. */
+interface ClientTestHooks {
+  onRead(kind: string, key: string): void
+  wrapWatch(states: AsyncIterable<unknown>): AsyncGenerator<unknown, void>
+}
+
 const sharedWatches = new LazyState<SharedWatches>(async () => (await import('./shared-watches.ts')).SharedWatches)
 
 let queries: Promise<typeof Queries> | undefined
@@ -92,6 +98,7 @@ const NEVER = new CancelScope()
 /** An actor's calls to entities. It repeats them until one replica has answered. */
 export class EntityClient {
   readonly directory: ReplicaDirectory
+  testHooks: ClientTestHooks | undefined
   readonly #runtime: ActorRuntime
   /** By peer id, for the replicas that have calls now. */
   readonly #windows = new Map<string, CallWindow>()
@@ -118,6 +125,7 @@ export class EntityClient {
   }
 
   read(kind: string, key: string, options: Options): Promise<unknown> {
+    this.testHooks?.onRead(kind, key)
     const requests = Turn.current()?.of.step
     const read = (): Promise<unknown> => this.#readAnyRelease(kind, key, options)
     return requests === undefined ? read() : requests.outlast(read, mayWait(options))
@@ -223,7 +231,12 @@ export class EntityClient {
   }
 
   /** @param endsAtDrain set for another actor's watch, which would hold up this actor's drain */
-  async *watch(watched: Watched, options: Options, endsAtDrain: boolean): AsyncGenerator<unknown, void> {
+  watch(watched: Watched, options: Options, endsAtDrain: boolean): AsyncGenerator<unknown, void> {
+    const states = this.#watch(watched, options, endsAtDrain)
+    return this.testHooks?.wrapWatch(states) ?? states
+  }
+
+  async *#watch(watched: Watched, options: Options, endsAtDrain: boolean): AsyncGenerator<unknown, void> {
     const scope = new CallScope(currentScope(), NEVER, options, `watching an entity '${watched.kind}'`)
     scope.key = watched.key
     const changed = new Condition()

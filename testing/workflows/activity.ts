@@ -51,13 +51,10 @@ export class Activity implements Disposable {
 
   /** Follows the scenario's scope, and the reads and watches of its actor, whose client ends with the play. */
   follow(scenario: CancelScope, client: EntityClient): void {
-    const read = client.read.bind(client)
-    const watch = client.watch.bind(client)
     this.#scenario = scenario
-    client.watch = (...args) => this.#followWatch(watch(...args))
-    client.read = (kind, key, options) => {
-      this.#reads.set(`${kind}/${key}`, (this.#reads.get(`${kind}/${key}`) ?? 0) + 1)
-      return read(kind, key, options)
+    client.testHooks = {
+      onRead: (kind, key) => this.#countRead(`${kind}/${key}`),
+      wrapWatch: (states) => this.#followWatch(states),
     }
   }
 
@@ -131,6 +128,10 @@ export class Activity implements Disposable {
     } finally {
       this.#watches.delete(watch)
     }
+  }
+
+  #countRead(path: string): void {
+    this.#reads.set(path, (this.#reads.get(path) ?? 0) + 1)
   }
 
   #isInScenario(): boolean {

@@ -46,8 +46,8 @@ export class WorkflowCheckFailed extends GreenroomError {
  *
  * Time skips ahead while all runs wait, and the scenario is in `result()`, `watch()` or `sleep`, or polls. It never skips
  * while a step works, so let a slow mock use `sleep`. It also waits for the scenario's HTTP requests, files, programs and
- * real timers. Other work of the scenario, such as a query, gets a second, but no time beside a pending `result()`.
- * A response's body may never end, so it holds time back only in the first half of `timeoutMs`.
+ * real timers. The clock waits one second for other work, such as a query. It does not wait if the scenario also awaits
+ * `result()`. A response's body may never end, so it holds time back only in the first half of `timeoutMs`.
  *
  * @param scenario gets the play's mesh, as for `actAs`. It must start its runs in the same order each time.
  * @throws WorkflowCheckFailed for the first fault that breaks the scenario or makes it hang, with the run's tree. Also if

@@ -64,7 +64,9 @@ export class RealWork implements Disposable {
     return !this.#requests.values().every(isOver) || this.#zlibHandles.values().some(({ buffer }) => buffer)
   }
 
+  /** @throws Error if Node has renamed a private field of its timers */
   hasTimerUnder(ms: number): boolean {
+    for (const timer of this.#timers) checkPrivateFields(timer)
     for (const timer of this.#timers) if (timer._destroyed) this.#timers.delete(timer)
     return this.#timers.values().some((timer) => timer.hasRef() && timer._repeat === null && timer._idleTimeout < ms)
   }
@@ -80,4 +82,13 @@ export class RealWork implements Disposable {
       this.#stops.push(() => unsubscribe(channel, listener))
     }
   }
+}
+
+/** Without these fields, the clock would silently skip past the scenario's real timers. */
+function checkPrivateFields(timer: Timer): void {
+  const missing = ['_destroyed', '_idleTimeout', '_repeat'].find((field) => !(field in timer))
+  if (missing === undefined) return
+  throw new Error(
+    `checkWorkflows cannot follow the timers of Node ${process.version}, which lack the field ${missing}: upgrade greenroom, or use an earlier Node`,
+  )
 }
