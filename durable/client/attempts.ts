@@ -24,7 +24,10 @@ import { actorPauseMs, isReplicaLost, NEWER_REPLICA_MS } from '../routing/retry-
 import { StoreFailed } from '../store/store.ts'
 import { isStart } from './starter.ts'
 
-/** An older replica refuses users and feeds, but serves the same function to actors. So its refusals are kept apart. */
+/**
+ * The name under which refusals of pages' requests are kept. An older replica refuses users and feeds, but serves the
+ * same function to actors.
+ */
 export function forPages(functionId: string): string {
   return `${functionId} for pages`
 }
@@ -62,7 +65,7 @@ export class Attempts {
     this.#scope = scope
   }
 
-  /** A replica that can be called at once. Without one, use {@link next}. */
+  /** A replica that can be called at once. If there is none, use {@link next}. */
   nextNow(): Member | undefined {
     const replica = this.#replicas.choose(this.#key, this.#functionId, this.#passed)
     return replica?.isRegistered === true && !this.#scope.cancelled ? replica : undefined
@@ -116,7 +119,7 @@ export class Attempts {
     if (refusesFunction(error)) this.#excludeReplica(replica, error)
   }
 
-  /** Passes over a replica whose store or code is at fault. Throws if another will not do better. */
+  /** Passes over a replica whose store or code is at fault. Throws if no other replica would do better. */
   refused(replica: Member, refusal: Refusal): void {
     const { code, message } = refusal ?? {}
     this.#mayHaveRun ||= code === 'UNAVAILABLE' || code === 'STORE_FAILED'
@@ -160,7 +163,7 @@ export class Attempts {
     this.#passed = (this.#passed ?? new Set()).add(replica)
     this.#unable = (this.#unable ?? new Map<Member, Error>()).set(replica, error)
     if (!this.#replicas.candidates(this.#functionId).every((one) => this.#unable!.has(one))) return
-    // An old release says less about the request than a replica that has understood it.
+    // The error of a replica that has understood the request says more than an old release's NotExposed.
     throw this.#unable.values().find((one) => !(one instanceof NotExposed)) ?? error
   }
 
@@ -220,7 +223,7 @@ export class Attempts {
     if (this.#replicas.choose(this.#key, this.#functionId, this.#passed) === undefined) throw error
   }
 
-  /** A stream may have no deadline, but must not fail in silence for ever. */
+  /** Throws once a stream has been failing for as long as a call's default timeout. A stream may have no deadline. */
   #checkPatience(): void {
     if (!this.#isStream) return
     this.#failingSince ??= now()

@@ -1,4 +1,4 @@
-// Pages use this too, so it imports nothing that they lack.
+// Pages use this too, so it imports nothing from Node.
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { hasEnded, type RunState } from '../kind/run-state.ts'
@@ -16,7 +16,7 @@ export async function awaitResult<Result>(
   watch: Watch<Result>,
 ): Promise<Result> {
   let end = await watchUntilEnd(watch, false)
-  // An outage may have hidden or delayed the start, so only a working store can say that there is none.
+  // An outage may have hidden or delayed the start, so only a working store can say that the run is missing.
   while (end === 'unstarted') end = await watchUntilEnd(watch, true)
   if (end === 'missing') throw noSuchRun(workflow, key)
   return resultOf(end)

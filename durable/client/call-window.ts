@@ -9,7 +9,7 @@ const MAX_HELD_CALLS = 1_500_000
 const KEY_SHARE = 1 / 8
 /** A function may be in flight to this many keys for each free place in the lane: at most 3,072. */
 const FUNCTION_SHARE = 3
-/** Further functions share one place, because a page can invent names. */
+/** Further functions share one counter, because a page can invent names. */
 const MAX_FUNCTIONS = 1_024
 
 /** The calls to one key. */
@@ -20,7 +20,7 @@ interface KeyCalls {
   /** The function of each call in flight, oldest first. */
   readonly sent: FunctionKeys[]
   inFlight: number
-  /** Whether it has had a nested call. It then never waits for other keys. */
+  /** Whether the key has had a nested call. The key then never waits for other keys. */
   hasNested: boolean
   held?: Fifo<{ readonly fn: FunctionKeys; readonly send: () => void }>
 }
@@ -33,7 +33,7 @@ interface FunctionKeys {
 }
 
 /**
- * Shares the lane to one replica among keys and functions. Each may use only a part of what is free, so a stuck one leaves
+ * Shares the lane to one replica among keys and functions. Each may use only a part of the free places, so a stuck key leaves
  * room for the others (Choudhury and Hahne, 1998). The calls of a key keep their order.
  */
 export class CallWindow {
@@ -73,7 +73,7 @@ export class CallWindow {
     key.first.inFlight -= 1
     key.first = key.sent[0] ?? oldestHeld(key) ?? key.first
     if (key.inFlight > 0) key.first.inFlight += 1
-    // A key that always has a next call must not keep its place from those that wait.
+    // A key that always has a next call must not keep its place from the keys that wait.
     if (key.inFlight > 0 || key.hasNested) this.#sendHeld(key)
     else if (hasHeld(key)) key.first.held.push(key)
     this.#forgetIfUnused(key)

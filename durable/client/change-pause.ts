@@ -11,7 +11,7 @@ import { loadClient } from './handle.ts'
 import { isUnknownBuiltin } from './queries.ts'
 import { streamFromReplicas } from './replica-stream.ts'
 
-/** @param args those of `pause` or `resume`, as given */
+/** @param args the arguments of `pause` or `resume`, as given */
 export async function changePause(act: PauseAct, workflow: string, args: readonly unknown[]): Promise<void> {
   const tenant = readTenant(act, args)
   const functionId = `${workflow}#$${act}`
@@ -32,7 +32,7 @@ export async function changePause(act: PauseAct, workflow: string, args: readonl
   }
 }
 
-/** Returns null for all tenants. Only a missing argument means that, because an undefined one is mostly a slip. */
+/** Returns null for all tenants. Only a missing argument means that, because an undefined tenant is usually a mistake. */
 function readTenant(act: PauseAct, args: readonly unknown[]): string | null {
   const [tenant] = args
   if (args.length === 0) return null

@@ -12,7 +12,7 @@ interface RunName {
   readonly key: string
 }
 
-/** The argument of a routed read or list. A tag in it asks for choices. */
+/** The argument of a routed read or list. A gateway with a `showError` adds its tag, which asks for `ViewChoices`. */
 export function routed(request: unknown, scope: CancelScope): unknown[] {
   const screen = errorScreenOf(scope)
   return screen === undefined ? [request] : [request, screen.tag]

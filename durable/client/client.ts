@@ -60,10 +60,10 @@ interface CallRequest {
   readonly args: readonly unknown[]
   /** The function or step that makes the call. */
   readonly parent?: Turn | undefined
-  /** Its idempotency id. */
+  /** The call's idempotency id. */
   readonly id?: string | undefined
   readonly step?: CallingStep | undefined
-  /** Set if it starts a run, unless it does so for a user. */
+  /** Set if the call starts a run, except for a user. */
   readonly starter: Starter | undefined
   readonly startOrder: StartOrder | undefined
   /** Set if an attempt in a batch may have committed. */
@@ -86,7 +86,7 @@ const sharedWatches = new LazyState<SharedWatches>(async () => (await import('./
 
 let queries: Promise<typeof Queries> | undefined
 
-/** Each `import()` resolves its file again, which takes as long as a small query. */
+/** Caches the module. Each `import()` resolves its file again, which takes as long as a small query. */
 function loadQueries(): Promise<typeof Queries> {
   queries ??= import('./queries.ts')
   return queries
@@ -131,7 +131,7 @@ export class EntityClient {
     return requests === undefined ? read() : requests.outlast(read, mayWait(options))
   }
 
-  /** Counts as a nested call of the running function, if any, until the result is called. */
+  /** Counts as a nested call of the running function, if any, until the returned function is called. */
   beginWait(path: string): () => void {
     const waits = Turn.current()?.waits
     waits?.push(path)
@@ -251,7 +251,7 @@ export class EntityClient {
     const { drain } = this.#runtime
     if (endsAtDrain && drain.hasBegun) finish({})
     if (endsAtDrain) drain.participants.add(participant)
-    // It reads ahead, so that the stream's buffer holds no old states for a slow reader.
+    // The watch reads ahead, so that the stream's buffer holds no old states for a slow reader.
     const keepNewest = (state: unknown): void => {
       const packed = pack(state, 'state')
       if (packed !== last) newest = [state]
@@ -327,7 +327,7 @@ export class EntityClient {
     }
   }
 
-  /** Only a feed serves users and presence. A guest cannot open one, so a member does that for it. */
+  /** Only a feed serves users and presence. A guest cannot open a feed, so a member opens it for the guest. */
   async #follow(watched: Watched, scope: CallScope, onValue: (value: unknown) => void): Promise<void> {
     const { kind, name, key } = watched
     const needsFeed = name === PRESENCE || actingUser(scope) !== undefined
@@ -336,7 +336,10 @@ export class EntityClient {
     else for await (const value of this.#stream(kind, name, key, scope, () => key)) onValue(value)
   }
 
-  /** A user's start gets none, because only a replica asks `allow`. */
+  /**
+   * Returns the workflow's starter if the call is a start. A user's start has no starter, because only a replica asks
+   * `allow`.
+   */
   starterOf(kind: string, name: string): Starter | undefined {
     if (!isStart(kind, name) || actingUser(currentScope()) !== undefined) return undefined
     if (!this.#starters.has(kind)) this.#starters.set(kind, new Starter(this.#runtime, kind))
@@ -416,12 +419,12 @@ function reportToParent(parent: Turn | undefined, functionId: string, isEarlier:
   if (isEarlier === false) parent?.of.step?.warnOfOtherCall(functionId)
 }
 
-/** Whether a step's request may wait for the end of an outage. One with a limit of its own may not. */
+/** Whether a step's request may wait for the end of an outage. A request with its own timeout or signal may not. */
 function mayWait({ timeoutMs, signals }: Options): boolean {
   return timeoutMs === undefined && signals.length === 0
 }
 
-/** @param expires when the receipt of the call's round does */
+/** The idempotency id of an envelope, with its receipt's expiry. @param expires the expiry of the round's receipt */
 function idOfEnvelope({ id, parent, step }: CallRequest, options: Options, expires: number): Envelope[5] {
   if (id === undefined) return null
   const sentAt = expires - (options.timeoutMs ?? ENTITY_CALL_MS)

@@ -86,7 +86,7 @@ async function erase(kind: Kind, selection: unknown): Promise<Erased> {
  * from the command or a page, this replica acts as the caller.
  */
 function servedFunctions(kind: Kind): Record<string, AnyFunction> {
-  // The others are a workflow's own, which only its sends and its replicas call.
+  // Names with '$' are a workflow's internal messages, which only its sends and its replicas call.
   const names = [...kind.functions.keys()].filter((name) => !name.startsWith('$'))
   const served = names.map((name): [string, AnyFunction] => [
     name,

@@ -7,7 +7,7 @@ import { ENTITY_FEED } from '../kind/builtins.ts'
 import { FEED_BEAT_MS, type FeedChange, type FeedNews, MAX_FEED_WATCHES, type Refusal } from '../kind/protocol.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
 
-/** Changes in one item. With the longest keys, they still fit what a replica decodes for a built-in. */
+/** The changes in one item of the stream. With the longest keys, they still fit what a replica decodes for a built-in. */
 const CHANGES_AT_ONCE = 500
 
 export interface FeedWatcher {
@@ -75,7 +75,10 @@ export class Feed {
     this.#changed.notify()
   }
 
-  /** Its end ends the stream. A cancel would get a replica killed that is too busy to answer it. */
+  /**
+   * Yields the changes and heartbeats to send. The stream closes by this generator's return, because a cancel would get
+   * a replica killed that is too busy to answer.
+   */
   async *#changes(): AsyncGenerator<FeedChange[], void> {
     const hasWork = (): boolean => this.#isClosed || this.#owesBeat || this.#unsent.size > 0
     for (;;) {

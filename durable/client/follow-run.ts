@@ -14,7 +14,7 @@ import { streamFromReplicas } from './replica-stream.ts'
 /**
  * Yields each value once, whichever replicas it comes from, and null when the run has ended.
  *
- * @param drain given for another actor's or a page's stream, which would hold it up. The stream then ends without null.
+ * @param drain given for another actor's or a page's stream, which must not delay the drain. At a drain it ends without null.
  */
 export async function* followRun(
   replicas: KindReplicas,

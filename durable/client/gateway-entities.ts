@@ -50,7 +50,7 @@ export class GatewayEntities implements GuestEntities {
     const [key, id, order] = Array.isArray(place) ? (place as unknown[]) : []
     if (typeof key !== 'string' || !isCallOrder(order)) throw new ProtocolError("a call's place has the wrong shape")
     const [token, after, closes, isNew] = order
-    // Another page may have used an id of the page's own choice.
+    // A call with an id of the page's choice never counts as new, because another page may have used that id.
     const checked = [token, after, closes, isNew && id === null] as const
     try {
       return { key, value: await this.call(functionId, [{ key, id: id ?? token }, ...args], checked) }
@@ -119,14 +119,14 @@ export class GatewayEntities implements GuestEntities {
     }
   }
 
-  /** The page waits for a first replica by itself, so that invented kinds cost nothing here. */
+  /** Throws at once if the kind has no replica. The page does the waiting, so that invented kinds cost the gateway nothing. */
   #requireServed(functionId: string): { readonly kind: string; readonly name: string } {
     const [kind = '', name = ''] = functionId.split('#')
     if (this.#runtime.discovery.directory.members(groupOfKind(kind)).length > 0) return { kind, name }
     throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${kind}': start one that has it in its modules`)
   }
 
-  /** An actor's watch fails after a while without its store. A page's must go on, which it does after ActorDied. */
+  /** Turns an outage into ActorDied, after which a page opens its watch again. Only an actor's watch fails in an outage. */
   #explainEndOfWatch(error: unknown): unknown {
     const isPassing = error instanceof DeadlineExceeded || (error instanceof StoreFailed && error.isTransient)
     if (!isPassing) return this.#explain(error)

@@ -7,11 +7,11 @@ import { Attempts, purposeOf } from './attempts.ts'
 export interface StreamRequest {
   /** Names the request in errors, and among the refusals of replicas. */
   readonly functionId: string
-  /** Chooses the replica. Without it, any will do. */
+  /** Chooses the replica. Without a key, any replica will do. */
   readonly key?: string | undefined
   /** Opens a stream of replies. */
   readonly open: (portal: Member['portal']) => AsyncIterable<unknown>
-  /** Returns an error that says so, if a failure shows that the replica's release lacks this request. */
+  /** Returns the error to report if a failure shows that the replica's release is too old for this request. */
   readonly explainOld?: (error: unknown, replica: Member) => Error | undefined
 }
 

@@ -31,7 +31,7 @@ const openedPlaces = new RuntimeState<Promise<StorePlace>>()
 
 export class RequestWriter {
   readonly #runtime: ActorRuntime
-  /** The last write of each transaction. The next waits for it, so that those of a `Promise.all` keep their order. */
+  /** The last write of each transaction. The next write waits for it, so that the writes of a `Promise.all` keep their order. */
   readonly #lastWrites = new WeakMap<SqlTransaction, Promise<void>>()
 
   constructor(runtime: ActorRuntime) {
@@ -86,7 +86,10 @@ function encodeRequest(kind: Kind, request: SqlRequest): Uint8Array {
   return encodeValue({ ...request, origin }, `the ${request.type} of ${kind.name}`)
 }
 
-/** Throws now what a replica could only log. Returns the request with its schemas' outputs. */
+/**
+ * Checks a request before its commit, after which a replica could only log the error. Returns the request with its
+ * schemas' outputs.
+ */
 async function check(kind: Kind, key: string, request: SqlRequest): Promise<SqlRequest> {
   if (isQueueKey(key)) throw new InvalidArgument('this key is reserved for a queue: use another one')
   if (request.type === 'cancel') return request
@@ -101,7 +104,10 @@ async function check(kind: Kind, key: string, request: SqlRequest): Promise<SqlR
   return { ...request, args: await checkStartArguments(kind, request.args) }
 }
 
-/** @throws InvalidArgument, StoreFailed, or GreenroomError `STORE_MISMATCH` */
+/**
+ * Finds the store that an application's transaction must reach.
+ * @throws InvalidArgument, StoreFailed, or GreenroomError `STORE_MISMATCH`
+ */
 async function findPlace(runtime: ActorRuntime, kind: Kind): Promise<StorePlace> {
   const replicas = runtime.discovery.directory.members(kind.group)
   const workersId = replicas.map(storeIdOf).find((id) => id !== undefined)

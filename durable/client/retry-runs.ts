@@ -57,7 +57,7 @@ export async function changeMany(act: BulkAct, workflow: Workflow, given: Option
   }
 }
 
-/** A slip, such as an unset variable, must not select all runs. */
+/** Checks the options. A mistake, such as an unset variable, must not select all runs. */
 function readBulkOptions(act: BulkAct, given: Options): Options {
   const types = act === 'retry' ? { ...BULK_OPTIONS, ...RETRY_OPTIONS } : BULK_OPTIONS
   const options = readOptions(`workflow.${act}`, given, types as OptionTypes<Options>)
@@ -95,7 +95,7 @@ async function askRetry({ workflow, key }: WorkflowRun, options: RunRetryOptions
   }
 }
 
-/** A caller may not look at the report. */
+/** Logs the first refusal, because the caller might ignore the report. */
 function warnOfRefusals(workflow: Workflow, { refused, total, refusals: [first] }: BulkReport): void {
   if (first !== undefined)
     areaLog('store').warn(

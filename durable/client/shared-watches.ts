@@ -31,7 +31,7 @@ export class SharedWatches {
   async follow({ replicas, functionId, key, onValue }: SharedWatch, scope: CallScope): Promise<never> {
     const purpose = forPages(functionId)
     const attempts = new Attempts(replicas, purpose, key, scope, true)
-    /** The replicas whose code or grants cannot serve it. */
+    /** The replicas whose code or grants cannot serve this watch. */
     let unable: Set<Member> | undefined
     let failures = 0
     const watcher: FeedWatcher = {

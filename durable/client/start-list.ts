@@ -17,7 +17,7 @@ export interface ListedStart {
   readonly key: string
   readonly path: string
   readonly encodedArgs: Uint8Array
-  /** Set once it is stored. */
+  /** Set once the start is stored. */
   result: boolean | undefined
 }
 

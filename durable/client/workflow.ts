@@ -153,7 +153,7 @@ function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind 
   return kind
 }
 
-/** Rows that are still `new` hold only early signals, or a queue. */
+/** Limits a query to started runs. Rows that are still `new` hold only early signals, or a queue. */
 function ofStarted<Query extends EntityFilter>(taker: string, query: Query): Query {
   checkFilter(taker, query)
   const started = { in: STARTED_STATUSES }
@@ -162,7 +162,10 @@ function ofStarted<Query extends EntityFilter>(taker: string, query: Query): Que
   return { ...query, where }
 }
 
-/** Its argument is a list if the caller has routed the request. Otherwise, as from the command, this replica acts as the caller. */
+/**
+ * Serves `$follow`. The argument is a list if the caller has routed the request. Otherwise, as from the command, this
+ * replica acts as the caller.
+ */
 function servedFollow(kind: Kind): (to: unknown) => AsyncGenerator<unknown, void> {
   return async function* (to) {
     if (Array.isArray(to)) yield* replicaHere().follow(kind, to[0], currentUser(), to[1] === true)

@@ -21,7 +21,7 @@ class KeyPresence {
 
 /**
  * Who watches the keys of this replica. All gateways send a key's watches to the same replica, so it sees them all. Nothing
- * is stored or gossiped: the next replica learns it from the watches that move there.
+ * is stored or gossiped: the next replica learns the users from the watches that move there.
  */
 export class Presence {
   readonly #keys = new Map<string, KeyPresence>()
@@ -44,7 +44,7 @@ export class Presence {
     }
   }
 
-  /** Whether a followed key's list may be sent. Its followers are called when that begins. */
+  /** Whether a followed key's list may be sent. Its followers are called as soon as it may. */
   isSettled(path: string): boolean {
     return this.#keys.get(path)!.isSettled
   }

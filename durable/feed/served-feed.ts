@@ -45,7 +45,7 @@ interface Watcher {
   readonly user: string | undefined
   readonly choicesTag: string | undefined
   row?: Row
-  /** Of the last value sent. An equal one is not sent, because that would reveal a change that `view` hides. */
+  /** The hash of the last value sent. An equal value is not sent, because that would reveal a change that `view` hides. */
   digest?: string
   stopListening?: () => void
   leavePresence?: () => void
@@ -101,7 +101,7 @@ export class ServedFeed {
     }
   }
 
-  /** Nothing declares a frozen child dead, and its pages have long gone elsewhere. */
+  /** Closes the feed of a silent gateway. Nothing declares a frozen child dead, but its pages have gone elsewhere. */
   #countSilence(): void {
     this.#silentBeats += 1
     if (this.#silentBeats > FEED_SILENT_BEATS) this.#close({})
@@ -242,7 +242,10 @@ class NewsBatch {
     return this.#bytes >= NEWS_BATCH_BYTES || performance.now() > this.#until
   }
 
-  /** Starts the time and the size again, once. A large state would otherwise be decoded and sent again for each user. */
+  /**
+   * Resets the batch's time and size after its first value. A large state would otherwise be decoded and sent again for
+   * each user.
+   */
   extend(): void {
     if (this.#isExtended) return
     this.#isExtended = true

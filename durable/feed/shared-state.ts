@@ -55,7 +55,7 @@ export class SharedState {
     return packed
   }
 
-  /** A view could fill the same object of its own for each user. */
+  /** Whether a part of a view is a primitive or belongs to the state. `view` could refill any other object for each user. */
   #isUnchanging(part: unknown): boolean {
     if (this.#copy === undefined) return false
     return typeof part !== 'object' || part === null || this.#copy.snapshot.has(part)

@@ -33,7 +33,7 @@ class Watched {
   timer: NodeJS.Timeout | undefined
 }
 
-/** Streams committed states. They come only from the store, and from one load at a time, so they never go back. */
+/** Streams committed states. Each key has one load from the store at a time, so no older state follows a newer. */
 export class Watches {
   readonly #loads: Loads
   readonly #watched = new Map<string, Watched>()
@@ -107,7 +107,10 @@ export class Watches {
     this.#notices.tell(path)
   }
 
-  /** Like {@link publish}, for one of many commits in a row, such as a run's steps. Those of a moment share a load. */
+  /**
+   * Like {@link publish}, for one of many commits in a row, such as a run's steps. Commits within {@link COALESCE_MS}
+   * share a load.
+   */
   publishSoon(path: string): void {
     const watched = this.#watched.get(path)
     if (watched !== undefined) watched.timer ??= setTimeout(() => this.refresh(path), COALESCE_MS).unref()

@@ -1,10 +1,10 @@
-// Pages use this too, so it imports nothing that they lack.
+// Pages use this too, so it imports nothing from Node.
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { EntityFilter } from './query-types.ts'
 
 /**
- * Refuses a filter that a slip, such as an unset variable, would widen to all tenants. Only callers check this, because
+ * Refuses a filter that a mistake, such as an unset variable, would widen to all tenants. Only callers check this, because
  * release 0.5.0 sends `undefined` for options that were left out.
  *
  * @throws InvalidArgument

@@ -50,7 +50,7 @@ interface StateFormat {
 interface RunRows extends StateFormat {
   /** For a gateway with a `showError`. It takes a state as callers see it, and returns undefined if that has no error. */
   readonly viewChoices: (shown: unknown, user: string, tag: string) => ViewChoices | undefined
-  /** It spares each start an encoding and a copy, because `initial` always returns a new object. */
+  /** The initial state, packed once. A start needs no copy of it either, because `initial` always returns a new object. */
   readonly packedInitial: string
   /** Whether a row lacks the arguments that its fields need. A commit then leaves its fields to the repair. */
   readonly lacksArguments: (state: unknown) => boolean

@@ -1,4 +1,4 @@
-// Tells an outage of the store from other errors. Pages use this too, so it imports nothing that they lack.
+// Tells an outage of the store from other errors. Pages use this too, so it imports nothing from Node.
 import { pause } from '../../node/async/wait-at-most.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'

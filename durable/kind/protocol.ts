@@ -59,7 +59,7 @@ export type Envelope = readonly [
   isRepeat: boolean,
   /** An idempotency id, and when its receipt may be purged. Releases before 0.6.0 ignore `step`. */
   id: readonly [id: string, expires: number, step?: CallingStep] | null,
-  /** The paths that the calls above this one hold. */
+  /** The paths that the outer calls of a nested call have locked. */
   chain: readonly string[],
   /** Only for a page's call, which has an `id` too. */
   order?: CallOrder | undefined,
@@ -75,10 +75,10 @@ export interface Refusal {
   /**
    * - `STALE`: this attempt has not committed and never will, because the row was changed elsewhere.
    * - `SPENT`: no attempt of this round has changed anything, or ever will.
-   * - `OUT_OF_ORDER`: the call before it has not committed, or a later one has closed it.
-   * - `EXPIRED`: the store has purged receipts up to `purged`, which is past this round's.
+   * - `OUT_OF_ORDER`: the page's previous call has not committed, or a later call has closed this call's token.
+   * - `EXPIRED`: the store has purged receipts up to `purged`, which is past the expiry of this round's receipt.
    * - `UNAVAILABLE`: the store failed for now, and the attempt may have committed.
-   * - `STORE_FAILED`: the same, but it will not pass by itself.
+   * - `STORE_FAILED`: like `UNAVAILABLE`, but the failure is not transient.
    * - `CLOSED`: this replica's code has no `allow`, and so serves no user.
    * - `NOT_ALLOWED`: `allow` has refused the user.
    * - `UNREADABLE`: `view` has failed, or a migration in a feed.
@@ -107,8 +107,8 @@ export interface Refusal {
 }
 
 /**
- * A result, or an item of a stream. `isEarlier` is true for a nested call that an earlier run has made. It is false for a
- * step's call in whose place an earlier attempt has made another.
+ * A result, or an item of a stream. `isEarlier` is true for a nested call that an earlier run of its outer function has
+ * made. It is false if an earlier attempt of the calling step has made a different call in this call's place.
  */
 type Answer<T> = readonly [value: T, isEarlier?: boolean]
 
@@ -125,14 +125,14 @@ export interface QueryPage {
   readonly isLast: boolean
 }
 
-/** Opens a watch of a feed. Without a key, it closes one. */
+/** Opens a watch of a feed. Without a key, it closes the watch with that id. */
 export type FeedChange = readonly [id: number, key?: string, user?: string | undefined, choicesTag?: string | undefined]
 
 /** An item of a feed. */
 export interface FeedNews {
   /** Each encoded value, with the watches that get it. */
   readonly values: readonly (readonly [bytes: Uint8Array, ids: readonly number[]])[]
-  /** The watches that have ended. After null, the caller opens one again. */
+  /** The watches that have ended. After null, the caller opens the watch again. */
   readonly ends: readonly (readonly [id: number, why: Refusal | null])[]
 }
 
@@ -144,7 +144,10 @@ export function mayHaveCommitted({ code }: Refusal): boolean {
   return code === 'UNAVAILABLE' || code === 'STORE_FAILED'
 }
 
-/** Checked by hand, because every call has one. The texts are checked where they are escaped. @throws InvalidArgument */
+/**
+ * Checked by hand, for speed, because every call has an envelope. The texts are checked where they are escaped.
+ * @throws InvalidArgument
+ */
 export function checkEnvelope(sent: readonly unknown[]): asserts sent is Envelope {
   const [, callId, round, expires, isRepeat, id, chain, order] = sent
   const isValid =

@@ -12,7 +12,7 @@ import { storedText } from '../store/format.ts'
 
 /** The name of an operation, a signal or a child, in UTF-8. @limit Workflows */
 const MAX_NAME_BYTES = 200
-/** No prefix that a user erases selects such a key. */
+/** Begins the keys of a queue's rows. No prefix that a user erases selects such a key. */
 export const QUEUE_PREFIX = '\0queue/'
 const CHILD_PART = /\/[\w.-]+::/
 
@@ -82,7 +82,7 @@ export function nurseryIdOf(id: string): string {
   return id.split('/')[0]!
 }
 
-/** It is empty unless the id is that of a start. */
+/** The child's name in the id of a start. It is empty for any other id. */
 export function childNameOf(id: string): string {
   return decodeURIComponent(id.split('/')[1] ?? '')
 }

@@ -19,6 +19,7 @@ export const MAX_SLOTS = 10_000
 /** The default `limits.perReplica`. @limit Option */
 const RUNS_PER_REPLICA = 1_000
 
+/** The checked form of a workflow's `changes`. */
 interface Changes {
   readonly added: ReadonlyMap<string, unknown>
   readonly removed: ReadonlySet<string>
@@ -111,7 +112,7 @@ function queueSettingsOf(limits: WorkflowLimits = {}): Pick<Definition, 'perRepl
   }
 }
 
-/** Says that a workflow lists its signals and lacks this one, if so. */
+/** Returns an error's text if the workflow lists its signals, and this signal is not among them. */
 export function describeUnknownSignal({ name, workflow }: Declared, signal: unknown): string | undefined {
   const signals = workflow?.signals
   if (signals === undefined || (typeof signal === 'string' && Object.hasOwn(signals, signal))) return undefined
@@ -144,7 +145,7 @@ function changesOf({ added = {}, removed = [], renamed = {} }: WorkflowChanges =
   return { added: values, removed: gone, formerNames, oldNames: [...removed, ...Object.keys(renamed)] }
 }
 
-/** A name, and those that it has had since. */
+/** An operation's old name, followed by each later name. */
 function chainFrom(old: string, renamed: Readonly<Record<string, string>>): string[] {
   const chain = [old]
   while (Object.hasOwn(renamed, chain.at(-1)!)) {

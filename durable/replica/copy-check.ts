@@ -17,12 +17,15 @@ import { storeGroup, storeIdOf } from '../routing/store-group.ts'
 import type { Store } from '../store/store.ts'
 import { hasMark, writeMark } from './marks.ts'
 
-/** The wait for another replica's answer. The next one is then asked. @limit Internal */
+/** The wait for another replica's answer. After it, the next replica is asked. @limit Internal */
 const MARK_ANSWER_MS = 2_000
-/** Replicas that one check asks in vain before it gives up until the next. @limit Internal */
+/** A check gives up after this many replicas have not answered. @limit Internal */
 const MAX_SILENT_PEERS = 3
 
-/** `shared` if there is nobody to ask. `unknown` if nobody has answered. Otherwise the replica that has a copy. */
+/**
+ * `shared` if a replica sees the mark, or there is nobody to ask. `unknown` if nobody has answered. Otherwise the
+ * replica that has a copy.
+ */
 export type CopyVerdict = 'shared' | 'unknown' | CopyMismatch
 
 export interface CopyMismatch {
@@ -35,7 +38,7 @@ export class CopyCheck {
   readonly #store: Store
   /** The peer ids of replicas that have not answered yet. */
   readonly #asked = new Set<string>()
-  /** Those of replicas of release 0.3.0, which cannot answer. */
+  /** The peer ids of replicas of release 0.3.0, which cannot answer. */
   #tooOld = new Set<string>()
 
   constructor(runtime: ActorRuntime, store: Store) {
@@ -58,7 +61,7 @@ export class CopyCheck {
     for (const peer of peers) {
       const isSeen = await this.#askWithinLimit(peer, mark)
       if (isSeen === true) return 'shared'
-      // A failover may have lost the mark for both.
+      // The mark is read again here, because a failover of the database may have lost it for both replicas.
       if (isSeen === false) return (await hasMark(this.#store, self.id, mark)) ? this.#mismatchWith(peer) : 'unknown'
       if (!this.#tooOld.has(peer.peerId)) silent += 1
       if (silent === MAX_SILENT_PEERS) break

@@ -30,7 +30,7 @@ import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { splitPath } from '../store/format.ts'
 import { callCycle, type TurnCall } from '../transaction/turn.ts'
 
-/** A call waits this long before its first probe, and before the one that confirms a cycle. */
+/** A call waits this long before its first probe, and before the probe that confirms a cycle. */
 const PROBE_AFTER_MS = 100
 /** The first and the longest wait for a probe's return. The next probe then leaves. */
 const PROBE_RETURN_MS = 500
@@ -54,7 +54,7 @@ export async function findCycle(directory: ReplicaDirectory, { path, chain }: Tu
     const returnMs = backoffMs(tries, PROBE_RETURN_MS, MAX_PROBE_RETURN_MS)
     await pause(PROBE_AFTER_MS, { scopes })
     if (!(await probes.returns(caller, path, returnMs))) continue
-    // A probe passes the waits one after another, so a single return may mix moments.
+    // A second probe must confirm the cycle. The first may have passed waits that never existed at the same time.
     await pause(PROBE_AFTER_MS, { scopes })
     // The keys between these belong to other callers, so the error must not name them.
     if (await probes.returns(caller, path, returnMs)) throw callCycle([caller, path, undefined, caller])

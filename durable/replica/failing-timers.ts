@@ -10,9 +10,12 @@ import { sourceOf } from '../store/timer-names.ts'
 import { isParked, readTimer } from '../store/timer-status.ts'
 import { MAX_SHOWN_KEYS } from '../transaction/kind-counts.ts'
 
-/** The wait of the vitals for the failing timers. After it they show the last ones known. */
+/** How long the vitals wait for a read of the failing timers. They then show the result of the previous read. */
 const FAILING_WAIT_MS = 250
-/** The first failures of a kind, whose functions are loaded. They are those of all replicas, and each shows 5. */
+/**
+ * The function's name is loaded for this many failing timers of a kind. The list covers all replicas, and each replica
+ * shows 5 of its own.
+ */
 const NAMED_FAILURES = 100
 
 /** Reads the parked and failing timers for the vitals, at most once a second. */
@@ -34,7 +37,7 @@ export class FailingTimers {
           this.#last = { at: performance.now(), timers }
         },
         () => {
-          // StoreHealth reports it.
+          // StoreHealth reports the failure.
           this.#last = { at: performance.now(), timers: last.timers }
         },
       )

@@ -43,7 +43,7 @@ export function listPageFor(
   const page: { key: string; state: unknown }[] = []
   for (const { path, version, state } of rows) {
     const { key } = splitPath(path)
-    // The user may not know this key.
+    // The refusal leaves out the key, which may be hidden from this user.
     const tooNew = refuseNewer(kind, `${kind.name}/…`, version)
     const readState = (): unknown => shownStateOf(kind, { version, state: fromBytes(state) })
     const reply =

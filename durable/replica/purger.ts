@@ -22,7 +22,7 @@ const AHEAD_MARGIN_MS = 60_000
 export class Purger {
   readonly #store: Store
   readonly #owner: string
-  /** The store's `purged`, as last read, and as it was after the last purge. */
+  /** The latest expiry of any receipt that the store has purged, as last read. */
   #purged = 0
   #purgedAtLastStep: number | undefined
 
@@ -37,7 +37,7 @@ export class Purger {
     return Math.max(Math.floor(wallTime()), this.#purged)
   }
 
-  /** Tells the caller of a first attempt to choose a later expiry, if the store would soon purge this one. */
+  /** Tells the caller of a first attempt to choose a later expiry, if the store would soon purge its receipt. */
   refuseEarly(expires: number): Refusal | undefined {
     if (expires > this.#purged + AHEAD_MARGIN_MS || !this.#isAhead()) return undefined
     const message = `the store ${this.#store.location} is ahead of the clock`

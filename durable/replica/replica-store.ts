@@ -17,15 +17,15 @@ import { Purger } from './purger.ts'
 import { StoreHealth } from './store-health.ts'
 
 /**
- * How often a replica checks that it shares its store with the next replica. It also checks when another becomes the
- * next.
+ * How often a replica checks that it shares its store with the next replica. It also checks when the next replica
+ * changes.
  * @limit Internal
  */
 const COPY_CHECK_MS = 10_000
 /** How often a replica looks for pending migrations, and for other meshes in its store. @limit Internal */
 const STORE_REVIEW_MS = 60_000
 
-/** A replica's store, with the work that keeps it in order. It shows the store's condition in the replica's groups. */
+/** A replica's store, with its health checks and purges. The replica is in the store's group while the store works. */
 export class ReplicaStore {
   readonly store: Store
   readonly schema: StoreSchema | undefined
@@ -110,7 +110,7 @@ export class ReplicaStore {
       await this.#review()
     } catch (error) {
       if (!(error instanceof StoreFailed && error.isTransient)) throw error
-      // The replica starts, as it would go on running. The checks are repeated.
+      // An outage would not stop a running replica, so it does not stop the start. The checks are repeated later.
       areaLog('store').warn(`the store could not be checked yet, because ${error.message}`)
     }
   }
@@ -157,7 +157,7 @@ export class ReplicaStore {
     const ofVacuum = await this.schema.vacuumWarning?.().catch(() => undefined)
     this.#reviewed = ofStore.concat(ofVacuum ?? [])
     for (const warning of this.#reviewed) if (!logged.includes(warning)) areaLog('store').warn(warning)
-    // A hosted database may hide that view. `doctor` then says nothing about standbys.
+    // A hosted database may hide the view of its standbys. `doctor` then says nothing about standbys.
     this.standby = await this.schema.standby?.().catch(() => undefined)
   }
 

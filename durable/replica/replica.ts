@@ -60,17 +60,17 @@ import { ReplicaStore } from './replica-store.ts'
 const MAX_EXPIRY_MS = 3 * IDEMPOTENT_MS
 /** A stopping replica's wait for its last commit, and for the records of its last attempts. */
 const LAST_COMMIT_MS = ABANDON_AT_STOP_MS + 300
-/** Its wait for the deletion of its heartbeat. */
+/** A stopping replica's wait for the deletion of its heartbeat. */
 const LAST_HEARTBEAT_MS = 200
-/** The refusals that a repeat would meet too. */
+/** The refusals that count as failed calls, because a repeat would be refused too. */
 const FAILURES: ReadonlySet<Refusal['code']> = new Set(['STORE_FAILED', 'CLOSED', 'NOT_ALLOWED'])
 
 interface Served {
   readonly stateVersion: number
   readonly counts: KindCounts
-  /** The peer ids of its replicas, with their stores. */
+  /** The peer ids and stores of the kind's replicas, as one text that shows any change. */
   replicas: string
-  /** Set while one of them has another store. */
+  /** Set while a replica of the kind has another store. */
   mismatch: Refusal | undefined
 }
 
@@ -88,7 +88,7 @@ export class Replica {
   readonly #watches: Watches
   readonly #notices: ChangeNotices
   readonly #failing: FailingTimers
-  /** By kind, for those that have fields. */
+  /** By name, for the kinds that have fields. */
   readonly #upkeeps = new Map<string, FieldUpkeep>()
   #fieldsWarning: string | undefined
   /** Set if this replica serves a workflow. All its work on runs goes through this. */
@@ -176,7 +176,7 @@ export class Replica {
     return this.#replicaStore.schema
   }
 
-  /** What the checks at its start on trial have left out. */
+  /** What a new release's checks of the stored rows and runs have left out. */
   get trialWarnings(): string[] {
     return [this.#fieldsWarning, this.#runs?.trialWarning].filter((warning) => warning !== undefined)
   }
@@ -307,7 +307,7 @@ export class Replica {
     const start = pathOf(kind.name, prefix)
     let last = after === undefined ? undefined : `${kind.name}/${escapeText(after)}`
     let page: Reply | undefined = this.#refuse(kind, user)
-    // The caller continues after the last key that it got, so rows that a user may not list are passed here.
+    // The caller continues after the last key that it got, so rows that a user may not list are skipped here.
     while (page === undefined) {
       const listing = this.#store.list(start, last).catch(storeRefusal)
       const rows: StoredRow[] | Refusal = await untilCancelled(currentScope(), listing)
@@ -481,7 +481,7 @@ export class Replica {
       const message = this.#describeMismatch(kind)
       if (message !== undefined && served.mismatch === undefined) areaLog('store').error(message)
       served.mismatch = message === undefined ? undefined : { code: 'STORE_MISMATCH', message }
-      // A key may have been away and come back. Its old row would only cost a refusal and a second run.
+      // A key may have moved to another replica and back. Its cached row would only cost a refusal and a second run.
       this.#calls.cache.clear()
       this.#watches.end((path) => {
         const watched = splitPath(path)
@@ -497,7 +497,10 @@ export class Replica {
     return (user === undefined ? undefined : refuseClosed(kind)) ?? this.#refuseForStore(kind)
   }
 
-  /** Callers of release 0.3.0 do not pass over a replica without its store, so it sends them on at once. */
+  /**
+   * Refuses requests if the replicas' stores differ, or if this replica's store fails while another replica's works.
+   * Callers of release 0.3.0 do not avoid such a replica by themselves.
+   */
   #refuseForStore(kind: Kind): Refusal | undefined {
     const { mismatch } = this.#served.get(kind.name)!
     const { problem } = this.#replicaStore
@@ -506,7 +509,10 @@ export class Replica {
     return hasFitReplica ? { code: 'UNAVAILABLE', message: problem } : undefined
   }
 
-  /** The call's timers would get a wrong time. Its caller repeats it, and the doubt lasts for one request. */
+  /**
+   * Refuses calls until the clock is compared with the store's, because their timers could get a wrong time. The
+   * comparison takes one request, and callers repeat their calls.
+   */
   #refuseForClock(): Refusal | undefined {
     const { clock } = this.#replicaStore
     if (!clock.isInDoubt) return undefined
@@ -515,7 +521,7 @@ export class Replica {
   }
 
   /**
-   * Checks an expiry that is days ahead. It is right if a wrong clock has purged that far since this replica last looked.
+   * Checks an expiry that is days ahead. It is valid if a replica with a wrong clock has just purged receipts that far.
    * Returns a refusal if the store cannot be read.
    *
    * @throws InvalidArgument

@@ -35,14 +35,14 @@ interface RepairRequest {
 interface RetryCall extends Omit<RepairRequest, 'act'>, Omit<RetryFlags, 'from'> {
   readonly id: string
   readonly from: unknown
-  /** Release 0.6.0 would take a warning for a refusal. */
+  /** Whether the caller understands a warning. Release 0.6.0 would mistake it for a refusal. */
   readonly takesWarning: boolean
 }
 
 interface PauseRequest extends Pick<RepairRequest, 'workflow' | 'as'> {
   readonly act: PauseAct
   readonly tenant: unknown
-  /** Release 0.6.0 sends none. */
+  /** Makes the request idempotent. Release 0.6.0 sends no id. */
   readonly id: string | undefined
 }
 

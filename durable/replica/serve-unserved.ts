@@ -1,4 +1,4 @@
-// A replica of entities alone serves this too, so it is apart from the code that runs workflows.
+// A replica without workflows serves this built-in too, so the file is apart from the code that runs workflows.
 import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'

@@ -85,7 +85,11 @@ export function recordAct({ events, discovery, self }: ActorRuntime, peer: strin
   events.emit({ type: 'act', act: 'call', by: requesterOf(discovery, peer, as), target, what: eventText(what) })
 }
 
-/** A store also holds the kinds of other trees, for which this tree's grants do not count. @throws InvalidArgument */
+/**
+ * Returns the actor's replica if it serves the kind. The store also holds the kinds of other trees, which this tree's
+ * grants must not reach.
+ * @throws InvalidArgument
+ */
 export function replicaOf(runtime: ActorRuntime, kind: string): Replica {
   const { discovery, self } = runtime
   const replica = replicaState.of(runtime)

@@ -12,7 +12,7 @@ import { writeMark } from './marks.ts'
 const SUSPECT_MS = 1_000
 /** A replica whose store does not take a test write in this time leaves its keys to the others. @limit Internal */
 const STORE_PROBE_MS = 3_000
-/** A request's failure stays a warning for this long, unless such a request succeeds before. */
+/** A request's failure stays a warning for this long, or until the same method of the store succeeds. */
 const WARNING_MS = 60_000
 
 const PURPOSES = {
@@ -78,7 +78,7 @@ export class StoreHealth {
       supportsNot: store.supportsNot,
       [Symbol.asyncDispose]: async () => await store[Symbol.asyncDispose](),
     }
-    // It may take hours, and its caller reports its failure.
+    // Indexing is not watched, because it may take hours. Its caller reports a failure.
     if (store.indexFields !== undefined) this.store.indexFields = store.indexFields.bind(store)
   }
 

@@ -1,4 +1,4 @@
-// A replica's sign of life: a row of its own, which it rewrites while it has work. liveness.ts reads those of the others.
+// A replica's sign of life: a row of its own, which it rewrites while it has work. liveness.ts reads the other replicas' rows.
 import type { BackgroundTask } from '../../node/async/background-task.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { ownStartTime, pidScope } from '../../node/system/platform.ts'
@@ -32,7 +32,7 @@ export function heartbeatPath({ peerId, inc }: ReplicaId): string {
   return `${HEARTBEAT_PREFIX}${peerId}/${inc}`
 }
 
-/** The write that stores a beat, or without one deletes the row. */
+/** The write that stores a beat, or without a beat deletes the row. */
 export function heartbeatWrite(path: string, base: number, beat?: Beat): StoreWrite {
   const row = beat ? { rev: newRevision(), state: toBytes(pack(beat, 'state')) } : { rev: 0, state: undefined }
   return { path, base, version: 0, ...row, receipts: [], clearsTimers: false, deleteTimers: [], setTimers: [] }
@@ -66,7 +66,7 @@ export class Heartbeat {
     return this.#isOn && performance.now() - this.#sentAt > LATE_MS
   }
 
-  /** Keeps a heartbeat that has started going while `hasWork` returns true. */
+  /** Once started, the heartbeat continues while `hasWork` returns true. */
   keepWhile(hasWork: () => boolean): void {
     this.#workers.push(hasWork)
   }
@@ -90,14 +90,14 @@ export class Heartbeat {
   }
 
   /**
-   * Whether work is still this replica's, if a write that was sent at this time has said so. No other replica takes it over
-   * while the beats have no gap. One that has decided to before they began is refused, because of that write.
+   * Whether this replica still owns the work that it has claimed by a write sent at `sentAt`. No other replica takes work
+   * over while the beats have no gap. A takeover that was decided before the first beat conflicts with the claim's write.
    */
   covers(sentAt: number): boolean {
     return sentAt >= this.#steadySince && this.#isSteady() && performance.now() - sentAt < CONFIRMED_MS
   }
 
-  /** Whether the store has failed or hung since this time. Unless it knows so already, it tries a beat now. */
+  /** Whether the store has failed or hung since this time. If no failure is known, a beat tests the store now. */
   async hasFailedSince(time: number): Promise<boolean> {
     if (this.#failedAt >= time) return true
     this.start()
@@ -149,7 +149,7 @@ export class Heartbeat {
     this.#row = undefined
   }
 
-  /** Writes over whatever the row has. That differs after a lost answer, or if another replica has deleted the row. */
+  /** Overwrites the row. The known revision is out of date after a lost answer, or if another replica has deleted the row. */
   async #write(beat: Beat | undefined): Promise<void> {
     const row = this.#row!
     for (let tries = 0; tries < 2; tries++) {
@@ -165,7 +165,7 @@ export class Heartbeat {
     const { root, discovery } = this.#runtime
     const replica = ownReplicaId(this.#runtime)
     const rootInc = discovery.state.registry.get(root)?.inc ?? replica.inc
-    // Elsewhere a start time costs a process or a pipe. Without it, a reused pid only delays a takeover.
+    // Outside Linux, reading the start time costs a process or a pipe. Without it, a reused pid only delays a takeover.
     const startedAt = process.platform === 'linux' ? ownStartTime() : null
     this.#process ??= { scope: pidScope(), pid: process.pid, startedAt }
     return { replica, root: { peerId: root, inc: rootInc }, process: this.#process, at: Date.now() }

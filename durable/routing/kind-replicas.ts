@@ -35,7 +35,7 @@ export class KindReplicas {
   readonly #isFit = (replica: Member): boolean => !this.#silent.has(replica) && hasStore(replica.record)
   #self: Member | undefined
   #timer: NodeJS.Timeout | undefined
-  /** Counts half of {@link PROBE_MS}, so that calls need not read a clock. */
+  /** A coarse clock that ticks twice in {@link PROBE_MS}, so that calls need not read the real one. */
   #ticks = 0
 
   constructor(runtime: ActorRuntime, routers: Routers, kind: string) {
@@ -55,7 +55,7 @@ export class KindReplicas {
     return choose(passed === undefined ? replicas : replicas.filter((replica) => !passed.has(replica)), key)
   }
 
-  /** The replicas that serve a function and are fit, or else those that answer, or else all. */
+  /** The replicas of a function that answer and have their store. It falls back to all that answer, and then to all. */
   candidates(functionId: string): readonly Member[] {
     const all = serving(this.router.members.select(), functionId)
     if (all.length === 0) return this.#drainingSelf()
@@ -99,11 +99,11 @@ export class KindReplicas {
     return promise
   }
 
-  /** Finds out whether a replica answers. One that does not is passed over until it does. */
+  /** Finds out whether a replica answers. A silent replica is passed over until it answers again. */
   probe(replica: Member): void {
     if (this.#probed.has(replica)) return
     this.#probed.add(replica)
-    // A probe is never cancelled, for the same reason as a call. It rejects only when this actor ends.
+    // A probe is never cancelled, which could get a busy replica killed. It rejects only when this actor ends.
     CancelScope.beside(this.#runtime.scope)
       .run(async () => await this.#probeUntilAnswered(replica))
       .catch(() => {})
@@ -113,7 +113,10 @@ export class KindReplicas {
       })
   }
 
-  /** The last replica has left its group when it drains, but its calls may still need entities. */
+  /**
+   * Returns this actor if it is a draining replica of the kind. It has left its group, but its running calls may still
+   * need entities.
+   */
   #drainingSelf(): Member[] {
     const { drain, discovery, self } = this.#runtime
     const record = drain.hasBegun ? discovery.state.registry.get(self.id) : undefined
@@ -140,7 +143,10 @@ export class KindReplicas {
     } while (this.#silent.has(replica) && this.router.members.known().includes(replica))
   }
 
-  /** A draining replica has left all its groups, but is no longer among `replicas`, and finishes its calls. */
+  /**
+   * Why a waiting call should move to another replica, if it should. A draining replica has left its store's group too,
+   * but is not among `replicas`, and so keeps its calls.
+   */
   #whyToLeave(replica: Member, replicas: readonly Member[]): string | undefined {
     if (this.#silent.has(replica))
       return replicas.every((one) => this.#silent.has(one))

@@ -22,9 +22,9 @@ import { ownReplicaId, type ReplicaId } from './replica-id.ts'
 
 /** A living replica has this long after an attempt's timeout to record its failure. @limit Internal */
 const CLAIM_GRACE_MS = 10_000
-/** An attempt stays with a silent replica until its timeout, but for at most this long a silence. @limit Internal */
+/** An attempt stays with a silent replica until its timeout, or until the silence has lasted this long. @limit Internal */
 const MAX_SILENT_ATTEMPT_MS = 300_000
-/** Calls wait for a key that a silent replica's attempt holds for at most this long a silence. @limit Internal */
+/** Calls wait for a key that a silent replica's attempt holds, until the silence has lasted this long. @limit Internal */
 // It is half the default timeout of a call, so that calls outlast the loss of a host.
 const MAX_SILENT_HOLD_MS = 15_000
 /** A silent replica keeps its runs for this long. Its running steps then begin again elsewhere. @limit Internal */
@@ -40,11 +40,11 @@ const OLD_BEAT_SILENCE_MS = 20_000
 interface Seen {
   readonly rev: number
   readonly beat: Beat
-  /** For how long this replica has seen it unchanged. It is `Infinity` if its process has exited. */
+  /** For how long this replica has seen the heartbeat unchanged, or `Infinity` if the writer's process has exited. */
   readonly silentMs: number
 }
 
-/** A replica is judged by its heartbeat in the store. One that has none, as of release 0.5.0, is judged by the mesh. */
+/** A replica is judged by its heartbeat in the store. Without a heartbeat, as in release 0.5.0, it is judged by the mesh. */
 export class Liveness {
   readonly heartbeat: Heartbeat
   readonly mesh: MeshLiveness
@@ -69,7 +69,10 @@ export class Liveness {
     return Array.from(this.#seen.values(), ({ beat }) => beat.replica)
   }
 
-  /** Whether any of them was at work then, and is not in this mesh now: a second program, or the other side of a split. */
+  /**
+   * Whether a replica had a fresh heartbeat at the last read, and is not in this mesh now: a second program, or the
+   * other side of a split.
+   */
   get hasOutsiders(): boolean {
     const { registry } = this.#runtime.discovery.state
     const isOutside = ({ replica, root }: Beat): boolean =>
@@ -101,7 +104,7 @@ export class Liveness {
     if (seen === undefined) return this.mesh.silenceOf(kind, replica)
     if (this.mesh.hasEnded(replica, seen.beat.root)) return Infinity
     if (seen.silentMs < LATE_MS) return 0
-    // Its keys must move too, so that their runs have a replica that checks them.
+    // A failed probe moves the silent replica's keys to other replicas, which then check the runs of those keys.
     this.mesh.probe(kind, replica)
     return seen.silentMs
   }
@@ -117,7 +120,10 @@ export class Liveness {
     return this.#nextRead
   }
 
-  /** A replica loses work only by a read that is newer than the caller's knowledge of that work. */
+  /**
+   * Whether a replica has been silent for less than `ms`. Only a fresh read can say no, because the last read may be
+   * older than the work in question.
+   */
   async #wasHeardWithin(ms: number, kind: string, replica: ReplicaId): Promise<boolean> {
     const isOutdated = performance.now() - this.#readAt > HEARTBEAT_MS
     if (isOutdated || this.silenceOf(kind, replica) >= ms) await this.read()

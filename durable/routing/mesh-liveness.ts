@@ -4,9 +4,12 @@ import { kinds } from '../kind/kind.ts'
 import type { ReplicaDirectory } from './replica-directory.ts'
 import type { ReplicaId } from './replica-id.ts'
 
-/** A new replica can claim work before gossip has brought its record. Others wait this long for it. @limit Internal */
+/**
+ * A new replica can claim work before gossip has brought its record. Other replicas wait this long for the record.
+ * @limit Internal
+ */
 const NEW_REPLICA_MS = 10_000
-/** A replica that nobody has asked about for this long may have answered in between. */
+/** A silence is forgotten when nobody has asked about it for this long, because the replica may have answered since. */
 const FORGET_SILENCE_MS = 10_000
 
 /** A replica whose root was declared dead, which proves only that it was silent. `at` is by `performance.now()`. */
@@ -93,7 +96,7 @@ export class MeshLiveness {
     const record = registry.stored(peerId)?.record
     // Its record has arrived, and is hidden because its parent has ended or its root is taken for dead.
     if (record !== undefined && record.inc >= inc) return record.inc === inc && this.#mayLive(record)
-    // One that is older than this tree is left from before a restart, which must not wait for it.
+    // An unknown replica that is older than this actor's root is from before a restart, so nothing waits for it.
     const root = registry.get(this.#runtime.root)
     return root !== undefined && inc >= root.inc
   }
@@ -112,7 +115,7 @@ export class MeshLiveness {
     return now - since
   }
 
-  /** Records whether a replica that has gone down is lost. One that has left, or whose parent has seen it exit, is not lost. */
+  /** Records whether a replica that has gone down is lost. It is not lost if it has left, or if its parent has seen it exit. */
   #recordEnd(record: ActorRecord): void {
     const now = performance.now()
     for (const [id, { at }] of this.#losses) if (now - at > this.#keepLossMs) this.#losses.delete(id)

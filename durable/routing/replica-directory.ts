@@ -2,7 +2,10 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { Routers } from '../../patterns/service/routers.ts'
 import { KindReplicas } from './kind-replicas.ts'
 
-/** The replicas of each kind, as one actor sees them. Its calls and its own replica share this, so both pass over the same silent ones. */
+/**
+ * The replicas of each kind, as one actor sees them. The actor's client and replica share the directory, so both avoid
+ * the same silent replicas.
+ */
 export class ReplicaDirectory {
   readonly #runtime: ActorRuntime
   readonly #routers: Routers

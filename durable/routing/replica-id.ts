@@ -6,7 +6,7 @@ export interface ReplicaId {
   readonly inc: number
 }
 
-/** A stopping actor has no record, but still commits its last steps. */
+/** Each actor's last known incarnation. A stopping actor has no record, but still commits its last steps. */
 const lastIncarnations = new WeakMap<ActorRuntime['discovery'], number>()
 
 /** Returns this actor's id as it is now. Its incarnation can grow while it runs. */

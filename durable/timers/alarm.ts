@@ -7,7 +7,7 @@ const RECHECK_MS = 10_000
 
 /**
  * Calls back at a wall time. It follows a fake clock that is made later. It calls back early only if the clock was set
- * back, because the time may have been chosen by a wrong one.
+ * back, because the time may have been chosen by a wrong clock.
  */
 export class Alarm {
   readonly #scope: CancelScope

@@ -63,11 +63,11 @@ export class AttemptRecorder {
 
   /** Counts an attempt whose claim nobody holds any more. */
   async recordAbandonedClaim(work: Work): Promise<void> {
-    // A reminded claimant gives the timer back to its owner, so none stays passed over.
+    // `Owners.remindClaimant` has excluded all other replicas. The empty list gives the timer back to its owner.
     await this.#recordFailure(work, work.timer, ABANDONED_CLAIM, [])
   }
 
-  /** Passes a timer that this replica's code cannot run to the next. The last one records the failure. */
+  /** Passes a timer that this replica's code cannot run to the next replica. The last replica records the failure. */
   async handOver(work: Work, failure: Failure): Promise<void> {
     const { owners, queues, runtime } = this.#context
     const route = owners.routeAndNotify(work.timer, [...work.passed, runtime.self.id])
@@ -125,7 +125,7 @@ export class AttemptRecorder {
     else this.#log.dropped(work)
   }
 
-  /** The function is not at fault, so its attempt does not count. The timer stays in the queue. */
+  /** Removes the claim without counting an attempt, because the function is not at fault. The timer stays in the queue. */
   async #takeBack(work: Work, claim: TimerEntry): Promise<void> {
     await this.#swap(work, claim, work.timer)
   }
@@ -135,7 +135,7 @@ export class AttemptRecorder {
     if (!isRestored) this.#context.queues.remove(work)
   }
 
-  /** Tries until the store answers, because a claim that stays would pass for a crash. */
+  /** Tries until the store answers, because a claim that stays would be mistaken for a crash. */
   async #swap(work: Work, from: TimerEntry, to: TimerEntry): Promise<boolean> {
     for (;;) {
       const isSwapped = await this.#swapOnce(work, from, to)
@@ -154,7 +154,10 @@ export class AttemptRecorder {
     }
   }
 
-  /** An owner of release 0.3.0 that lacks a timer's code writes that over its claim and its count of attempts. */
+  /**
+   * Repeats a swap on a timer that an owner of release 0.3.0 has overwritten. Such an owner stores `lacksCode` over
+   * another replica's claim and count of attempts.
+   */
   async #swapOverwritten({ timer, passed }: Work, to: TimerEntry): Promise<boolean> {
     if (passed.length === 0) return false
     const stored = await this.#context.loads.loadTimer(timer)

@@ -16,6 +16,9 @@
 //   committing              discarded  the store is down, or refuses the changes of an attempt without a hold
 //   committing              refused    the same for an attempt without a claim, which has had no effect
 //
+// A claim is stored in the timer, and names the replica that runs it. A hold is stored in the key's row, and makes other
+// replicas wait with that key.
+//
 // timer-turns.ts takes these steps while it has the key's lock. attempt-recorder.ts then acts on the ending.
 import { areaLog } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
@@ -55,7 +58,7 @@ type State =
   | { readonly type: 'committing'; readonly claim: TimerEntry; readonly outcome: Outcome; readonly hasHold: boolean }
   | Ending
 
-/** The final states. One with a `claim` may have left that in the store. */
+/** The final states. If a state has a `claim`, the claim may still be in the store. */
 export type Ending =
   | { readonly type: 'committed' }
   | { readonly type: 'gone' }
@@ -79,7 +82,7 @@ export interface AttemptContext {
   readonly receiptTime: () => number
 }
 
-/** A step does nothing unless the attempt is in a state that the step leaves. So a batch can take each step together. */
+/** Each method is a transition, and does nothing in any other state than its own. So a batch can call it on all attempts. */
 export class Attempt {
   readonly work: Work
   readonly #context: AttemptContext
@@ -102,7 +105,7 @@ export class Attempt {
     this.#state = isCurrent ? { type: 'ready', body: fromBytes(stored!.body) } : { type: 'gone' }
   }
 
-  /** Ends an attempt whose key is not fit to run it. */
+  /** Ends an attempt before its function runs, because the key's row cannot be used. */
   abandon(ending: Extract<Ending, { type: 'unable' | 'refused' | 'failed' }>): void {
     if (this.#isUnclaimed()) this.#state = ending
     else if (this.#state.type === 'claimed' && ending.type !== 'unable')
@@ -135,7 +138,7 @@ export class Attempt {
     if (this.#context.heartbeat.covers(sentAt)) await this.#runFunction(activation, claim, body, hasHold)
   }
 
-  /** The same for a timer that needs no claim. */
+  /** Like {@link run}, for a timer that needs no claim. */
   async runUnclaimed(activation: Activation): Promise<void> {
     if (this.#state.type === 'ready') await this.#runFunction(activation, this.work.timer, this.#state.body, false)
   }

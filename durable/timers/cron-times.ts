@@ -7,7 +7,7 @@ import type { Schedule } from '../kind/kind.ts'
 /** Returns the first time of a schedule after the given one. Both are milliseconds since 1970. */
 export type NextTime = (after: number) => number
 
-/** Some who write these mean the zone that they are read as, and released programs must keep working. */
+/** Abbreviations of several zones. They cause only a warning, because a released program may mean the zone that it gets. */
 const AMBIGUOUS_ZONES = /^(?:IST|CST|EST|MST)$/i
 
 /** @throws InvalidArgument if the pattern is malformed, or never matches */
@@ -53,7 +53,7 @@ export function findAmbiguities({ cron, timeZone }: Schedule): string[] {
 }
 
 function refuseMisread(cron: string): void {
-  // croner would take it for a single date.
+  // croner would read the pattern as a single date.
   if (cron.includes(':')) throw new Error('it has a colon')
   // AWS has the day and the weekday where we have the hour and the month, and always writes one of them as '?'.
   const fields = fieldsOf(cron)

@@ -2,9 +2,9 @@ import type { FoundTimer, Work } from './work.ts'
 
 /** Due timers of one key that a replica holds in memory. The rest waits in the store. @limit Internal */
 const MAX_DUE_OF_KEY = 10_000
-/** Keys with a due timer of one function that it holds. @limit Internal */
+/** Keys with a due timer of one function that a replica holds in memory. @limit Internal */
 const MAX_DUE_KEYS = 10_000
-/** Once it holds this many timers, each key gets only {@link MIN_DUE_OF_KEY}. @limit Internal */
+/** Once a replica holds this many timers, each key gets only {@link MIN_DUE_OF_KEY}. @limit Internal */
 const MAX_DUE_TIMERS = 100_000
 const MIN_DUE_OF_KEY = 16
 
@@ -21,9 +21,9 @@ export interface Backlog {
   /** A path or a function id. */
   readonly owner: string
   readonly kind: string
-  /** None of them is due before this. */
+  /** No timer of the backlog is due before this time. */
   from: number
-  /** They are read when their owner's queue has shrunk to this size. */
+  /** The backlog is read when its queue has shrunk to this size. */
   readonly refillAt: number
 }
 
@@ -52,14 +52,17 @@ export class DueQueues {
     return this.#ids.has(id)
   }
 
-  /** Adds a timer to the backlog of a key or function. Returns false if that has none. */
+  /** Adds a timer to the backlog of a key or function. Returns false if there is no such backlog. */
   joinBacklog(owner: string, due: number): boolean {
     const backlog = this.#backlogs.get(owner)
     if (backlog !== undefined) backlog.from = Math.min(backlog.from, due)
     return backlog !== undefined
   }
 
-  /** Queues a timer, or leaves it to a backlog. Returns its queue if that is new. The caller must then empty and close it. */
+  /**
+   * Queues a timer, or leaves it to a backlog. Returns the key's queue if it is new. The caller must empty and close
+   * that queue.
+   */
   add(work: Work): KeyQueue | undefined {
     const { path, id, due } = work.timer
     if (this.#ids.has(id) || this.joinBacklog(path, due)) return undefined
@@ -87,7 +90,10 @@ export class DueQueues {
     works.unshift(work)
   }
 
-  /** Counts a key against the function of its first timer. Returns false if that is full, and leaves the timer to a backlog. */
+  /**
+   * Counts a key against the function of its first timer. If the function has too many keys, the timer is left to a
+   * backlog, and the result is false.
+   */
   admitFirst(queue: KeyQueue): boolean {
     const work = queue.works[0]!
     const [before, functionId] = [queue.functionId, `${work.kind}#${work.functionName}`]

@@ -23,7 +23,7 @@ import { isNewSend, limitOf, retryOf, type Work } from './work.ts'
 
 /** Sends to one key that share a commit. @limit Internal */
 const MAX_SEND_BATCH = 256
-/** A batch has at most this many times the sends that the last one had time for. */
+/** A batch has at most this many times as many sends as the previous batch has begun. */
 const BATCH_GROWTH = 4
 
 /** What the runners of one replica share. */
@@ -60,7 +60,7 @@ export class KeyRunner {
   async run(): Promise<void> {
     const { owners, queues } = this.#context
     const { works } = this.#queue
-    // Not within the commit that has offered the timer.
+    // The commit that has offered the timer must first finish its callbacks.
     await Promise.resolve()
     try {
       while (works.length > 0 && owners.isActive(works[0]!.kind)) await this.#advanceOrPause(works[0]!)
@@ -110,7 +110,7 @@ export class KeyRunner {
     if (slot === undefined) return
     let attempts: Attempt[] = []
     try {
-      // The wait may have been long.
+      // The replica may have begun to drain during the wait.
       if (owners.isActive(work.kind)) attempts = await this.#runBatch(work, slot)
     } finally {
       slot.release()
@@ -135,7 +135,7 @@ export class KeyRunner {
   async #giveUp(work: Work): Promise<void> {
     const { turns, recorder } = this.#context
     const { otherwise } = retryOf(work)
-    // Its last failure did not park it, because that was under code that allowed more attempts.
+    // The timer's last failure did not park it, because the code at that time allowed more attempts.
     if (otherwise === undefined) return await recorder.park(work)
     await this.#conclude(await turns.replaceFunction(work, otherwise))
   }
@@ -165,7 +165,10 @@ export class KeyRunner {
     return batch.length > 0 ? batch : [first]
   }
 
-  /** A timer could be cleared by the function before it. A crash counts for a whole batch, so none has a last attempt. */
+  /**
+   * Only new sends share a commit, because an earlier function in the batch could clear a timer. A crash uses an
+   * attempt of each send in the batch, so each must have another attempt left.
+   */
   #mayShareCommit(work: Work): boolean {
     if (!isNewSend(work) || !this.#context.turns.isSynchronous(work) || findLackedCode(work) !== undefined) return false
     const { attempts, delayMs } = retryOf(work)
@@ -181,7 +184,7 @@ export class KeyRunner {
 
   async #recordAll(attempts: readonly Attempt[], endings: readonly Ending[]): Promise<void> {
     const { recorder } = this.#context
-    // No other step may see the queue before all have settled.
+    // Even after a failure, the runner must not read its queue until all records have settled.
     const records = await Promise.allSettled(
       attempts.map(async ({ work }, at) => await recorder.record(work, endings[at]!)),
     )
@@ -193,7 +196,7 @@ export class KeyRunner {
     this.#batchSize = begun < endings.length ? begun : Math.min(MAX_SEND_BATCH, BATCH_GROWTH * begun)
   }
 
-  /** A stale row is loaded again almost at once. */
+  /** Backs off after the store's refusal: briefly for a stale row, and otherwise for the interval of a poll. */
   async #pauseIfRefused(endings: readonly Ending[]): Promise<void> {
     const refused = endings.find((ending) => 'refusal' in ending)
     if (refused === undefined) {

@@ -58,7 +58,7 @@ export class Limiter {
     if (this.#waiters.length === 0) return
     const { atOnce, perMinute } = this.#share()
     if (atOnce === 0) return this.interrupt()
-    // Slots that pile up before a slow store would all be used at once. So only those of one second may.
+    // Slots that pile up before a slow store would all be used at once. So at most one second's slots may be unused.
     const maxUnused = Math.ceil(perMinute / 60)
     while (this.#waiters.length > 0 && this.#taken < atOnce && this.#unused < maxUnused) {
       const waitMs = this.#nextAt - now()

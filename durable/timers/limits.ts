@@ -66,7 +66,10 @@ export class Limits {
     return division
   }
 
-  /** The peer ids of all that may be running the function, the oldest first. Draining and silent replicas are among them. */
+  /**
+   * The peer ids of all replicas that may be running the function, the oldest first. Draining and silent replicas are
+   * among them.
+   */
   #sharers({ name }: Kind, timeoutMs: number): string[] {
     const { discovery, self } = this.#runtime
     const lacksStore = (record: ActorRecord): boolean =>
@@ -77,7 +80,7 @@ export class Limits {
   }
 }
 
-/** The oldest replicas get the remainder, so that a limit of 1 stays with its replica until that has ended. */
+/** The oldest replicas get the remainder, so that a limit of 1 stays with one replica for as long as it lives. */
 function divide({ atOnce, perMinute }: Limit, sharers: readonly string[], self: string): Division {
   // The registry may not show this replica for a moment. It then counts as the youngest.
   const all = sharers.includes(self) ? sharers : [...sharers, self]

@@ -12,7 +12,7 @@ import type { FoundTimer } from './work.ts'
 /** The owner of this key polls for all replicas of its kind. */
 export const POLLER_KEY = ''
 /**
- * One replica polls the store for all. Another polls for itself when it has not heard of a poll for this long.
+ * One replica polls the store for all. Any other replica polls for itself when it has not heard of a poll for this long.
  * @limit Internal
  */
 const POLLER_SILENCE_MS = 2_500
@@ -108,7 +108,10 @@ export class Owners {
     return { type: 'elsewhere' }
   }
 
-  /** Offers a timer to the replica that has claimed it. That one ignores it while it runs, and otherwise ends the claim. */
+  /**
+   * Offers a timer to the replica that has claimed it. The claimant ignores the offer during its attempt, and otherwise
+   * ends the claim.
+   */
   remindClaimant(kind: string, timer: FoundTimer, { peerId }: TimerClaim): void {
     const peers = this.#candidates(kind).map(({ record }) => record.peerId)
     const others = peers.filter((peer) => peer !== peerId)
@@ -123,7 +126,10 @@ export class Owners {
     return silentMs < POLLER_SILENCE_MS
   }
 
-  /** The next replica may not know yet that a key's usual owner is silent, and would pass the timer back to it. */
+  /**
+   * Adds the key's usual owner to `passed` if it is silent or lacks its store. The next replica may not know that yet,
+   * and would send the timer back.
+   */
   #withUnfitOwner(kind: string, key: string, passed: readonly string[]): readonly string[] {
     const usual = choose(this.#directory.replicasOf(kind).router.members.select(), key)
     if (usual === undefined || this.#candidates(kind).includes(usual)) return passed

@@ -69,7 +69,7 @@ export function findLackedCode(work: Work): Failure | undefined {
   return { code: 'LACKED_CODE', text: lackedArgumentsText(functionName, version, migrations.length) }
 }
 
-/** @param version the row's */
+/** @param version the row's version */
 export function lackedMigration({ migrations }: Kind, path: string, version: number): Failure {
   return { code: 'LACKED_CODE', text: lackedMigrationText(path, version, migrations.length) }
 }
@@ -94,7 +94,7 @@ export function afterFailure(work: Work, timer: TimerEntry, failure: Failure, no
   if (failure.code === 'LACKED_CODE') return next('lacksCode', defaultDelayMs(attempts))
 
   const retry = retryOf(work)
-  // A failure beyond the last attempt is one of changing to `otherwise`.
+  // After the last attempt, only the change to the function `otherwise` can have failed.
   if (isSpent(work, timer) && retry.otherwise !== undefined) return next('givenUp', defaultDelayMs(attempts))
   const wasLast = attempts >= retry.attempts
   const delayMs = wasLast ? false : delayAfter(work, failure, attempts)

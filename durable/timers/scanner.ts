@@ -26,16 +26,19 @@ export interface ScannerOptions {
   readonly store: Store
   readonly owners: Owners
   readonly queues: DueQueues
-  /** Resolves when this replica's own timers among them are queued. */
+  /** Resolves when this replica's own timers in the list are queued. */
   readonly found: (timers: readonly TimerEntry[]) => Promise<void>
 }
 
-/** Later timers are left to a later poll, but a fake clock may skip any time before that. */
+/** The latest due time that a poll reads. Under a fake clock it reads all timers, because a test may skip any time. */
 export function horizon(): number {
   return isClockFaked() ? DUE_BOUNDS.lastFiring : Math.ceil(wallTime()) + LOOK_AHEAD_MS
 }
 
-/** Finds timers in the store. A poll reads those around now, a sweep all overdue ones, and a refill a backlog. */
+/**
+ * Finds timers in the store. A poll reads the timers that are due about now. A sweep reads all overdue timers. A refill
+ * reads the timers for which a queue had no room.
+ */
 export class Scanner {
   readonly polls: BackgroundTask
   readonly refills: BackgroundTask
@@ -93,7 +96,7 @@ export class Scanner {
     return true
   }
 
-  /** Overdue timers may have new owners. */
+  /** Starts a sweep when the replicas have changed, because overdue timers may have new owners. */
   #followLayout(layout: string): void {
     if (layout !== this.#layout) this.#sweeps.wake()
     this.#layout = layout

@@ -2,7 +2,7 @@
 import { MAX_CLOCK_OFFSET_MS } from '../store/store-clock.ts'
 import type { NextTime } from './cron-times.ts'
 
-/** A schedule that has run further ahead than two replicas' clocks may differ has met a wrong clock. */
+/** The most by which two replicas' clocks may differ. A last run that is further in the future shows a wrong clock. */
 const WRONG_CLOCK_MS = 2 * MAX_CLOCK_OFFSET_MS
 
 export interface Progress {
@@ -22,7 +22,7 @@ export interface Progress {
 export interface Rule {
   readonly text: string
   readonly nextTime: NextTime
-  /** It applies to times after this one. */
+  /** The rule applies only after this time. */
   readonly since: number
 }
 
@@ -35,7 +35,7 @@ export function progressUnder(rule: Rule, stored: Progress | undefined, now: num
   if (stored === undefined) return { rule: rule.text, last: 0, next: rule.nextTime(rule.since) }
   if (ranByWrongClock(stored, now)) return restarted(rule, { ...stored, last: now }, now)
   if (stored.rule !== rule.text) {
-    // A new rule does not reach into the past, except for a time that the old one has missed.
+    // A new rule does not reach into the past, except for a time that the old rule has missed.
     const since = Math.min(rule.since, stored.next - 1)
     return restarted(rule, stored, Math.max(stored.last, since))
   }
@@ -44,7 +44,7 @@ export function progressUnder(rule: Rule, stored: Progress | undefined, now: num
   return corrected.next < stored.next ? restarted(rule, stored, Math.max(stored.last, now)) : stored
 }
 
-/** A time that has run early does not run again. */
+/** Computes the next time anew. A time that has run early, by a wrong clock, does not run again. */
 function restarted(rule: Rule, progress: Progress, after: number): Progress {
   return { ...progress, rule: rule.text, next: timeAfter(rule, progress, after) }
 }

@@ -1,5 +1,5 @@
 // A schedule is a row that says up to when it has run. For each time, a replica moves the row on and stores a send, in one
-// write. The row's revision lets only one replica do so. Each follows its own code, so a deploy needs no clean-up.
+// write. The row's revision lets only one replica do so. Each replica follows its own code, so a deploy needs no clean-up.
 import { areaLog } from '../../node/actor/log.ts'
 import { RecentCauses } from '../../node/async/recent-causes.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
@@ -22,7 +22,7 @@ import { cronTimes, findAmbiguities, type NextTime } from './cron-times.ts'
 import { type Progress, progressUnder, ranByWrongClock, type Rule, timeAfter } from './schedule-progress.ts'
 import type { Timers } from './timers.ts'
 
-/** Other replicas leave a time to the owner of the schedule's key for this long. */
+/** At a scheduled time, other replicas wait this long, so that the owner of the schedule's key usually writes first. */
 const OWNER_FIRST_MS = 250
 
 interface SchedulerContext {
@@ -31,7 +31,7 @@ interface SchedulerContext {
   readonly timers: Timers
 }
 
-/** What one write does. */
+/** One write of a schedule's row. */
 interface Step {
   readonly progress: Progress
   readonly send?: StoredTimer
@@ -46,7 +46,7 @@ export class Scheduler {
   readonly #path: string
   readonly #target: string
   readonly #warnings = new RecentCauses()
-  /** As it was last read or written. */
+  /** The row's state, as it was last read or written. */
   #progress: Progress | undefined
   /** When this replica could first run the schedule. */
   #since = Infinity
@@ -114,7 +114,7 @@ export class Scheduler {
     return { text: `${cron} ${timeZone}`, nextTime: this.#nextTime, since: this.#since }
   }
 
-  /** One step stands for all times up to now. */
+  /** Moves the schedule past `now`. All missed times together get at most one send. */
   async #stepAt(store: Store, rule: Rule, before: Progress, now: number): Promise<Step> {
     const { name, overlap } = this.#schedule
     const isOverlap =
@@ -173,7 +173,12 @@ async function isUnfinished(store: Store, { run }: Progress): Promise<boolean> {
   return loaded!.timer !== undefined && !isParked(loaded!.timer)
 }
 
-/** @param target the path of the schedule's entity @throws StoreFailed */
+/**
+ * For `skipWhileOpen`: whether a run that the schedule's last call has started is still open.
+ *
+ * @param target the path of the schedule's entity
+ * @throws StoreFailed
+ */
 async function hasOpenRuns(store: Store, target: string, schedule: string): Promise<boolean> {
   const [record] = await store.load([{ path: target, timer: startedRunsName(schedule), skipsState: true }])
   if (record!.timer === undefined) return false

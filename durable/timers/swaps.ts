@@ -2,7 +2,7 @@ import type { Store, TimerEntry, TimerSwap } from '../store/store.ts'
 import { maySwap } from '../store/timer-swap.ts'
 import { Batcher, Loads } from '../transaction/batches.ts'
 
-/** Changes timers that are still as they were read. One request at a time takes all changes that have waited. */
+/** Compare-and-swap on stored timers, in batches. */
 export class Swaps {
   readonly #store: Store
   readonly #loads: Loads
@@ -27,7 +27,7 @@ export class Swaps {
     return swaps.map(({ from }) => swapped.has(from.id))
   }
 
-  /** This is not atomic, so two replicas may begin one attempt. Only one of them can commit. */
+  /** For a store without `swapTimers`. It is not atomic, so two replicas may begin one attempt. Only one of them can commit. */
   async #emulate(swap: TimerSwap): Promise<boolean> {
     if (!maySwap(swap, await this.#loads.loadTimer(swap.from))) return false
     await this.#store.postpone(swap.to)

@@ -10,7 +10,7 @@ import { Attempt, type AttemptContext } from './attempt.ts'
 import { lackedMigration, thrownFailure } from './retries.ts'
 import { isNewSend, kindOf, needsClaim, retryOf, type Work } from './work.ts'
 
-/** Sends that share a commit block the event loop for about this long. The rest waits for the next. @limit Internal */
+/** Sends that share a commit block the event loop for about this long. The rest waits for the next commit. @limit Internal */
 const SEND_BATCH_MS = 20
 /** A synchronous function that has once run for this long holds its key like an async one. @limit Internal */
 const SLOW_FUNCTION_MS = 500
@@ -69,7 +69,7 @@ export class TimerTurns {
       const needsHold = works.some((work) => this.#needsHold(work))
       if (needsHold) await this.#hold(turn)
       await this.#runClaimed(turn, needsHold, onBegin)
-      // A call that shared the commit could get it refused.
+      // The lock is kept until the commit, because a call that shared the write could make the store refuse it.
       if (needsHold) await turn.activation.settled
     })
   }
@@ -167,7 +167,7 @@ export class TimerTurns {
     }
   }
 
-  /** A synchronous function on an outdated row only runs again. An async one may have acted on it. */
+  /** A synchronous function on an outdated row only runs again. An async function may have had side effects by then. */
   #mayUseCache({ row }: Activation, work: Work): boolean {
     return row?.state !== undefined && this.isSynchronous(work) && work.timer.attempts === 0
   }
@@ -199,7 +199,10 @@ export class TimerTurns {
     await Promise.all(unread.map(async (attempt) => attempt.read(await loads.loadTimer(attempt.work.timer))))
   }
 
-  /** An absent row has no revision, and so could not keep a second replica from firing the same send. */
+  /**
+   * Stores the initial state. An absent row has no revision, and so could not keep a second replica from firing the
+   * same send.
+   */
   async #createRow(activation: Activation, attempt: Attempt): Promise<boolean> {
     const { calls } = this.#context
     const kind = kindOf(attempt.work)

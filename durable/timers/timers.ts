@@ -54,7 +54,7 @@ export class Timers {
   readonly owners: Owners
   readonly #liveness: Liveness
   readonly #runtime: ActorRuntime
-  /** Apart from those of calls, which must not wait for a burst of timers. */
+  /** Separate from the loads of calls, which must not wait for a burst of timers. */
   readonly #loads: Loads
   readonly #scanner: Scanner
   readonly #upcoming: Upcoming
@@ -63,7 +63,7 @@ export class Timers {
   /** By function id. */
   readonly #permits = new Map<string, Semaphore>()
   readonly #idle = new Condition()
-  /** Loaded only if a kind has the option. */
+  /** Loaded only if a kind has the option `limits`. */
   #limits: Limits | undefined
 
   constructor(options: TimersOptions) {
@@ -117,7 +117,7 @@ export class Timers {
 
   /** Takes a timer that was just stored. */
   offer(timer: FoundTimer): void {
-    // A later poll finds it again.
+    // After a failure, a later poll finds the timer again.
     this.#take(timer)?.catch((error: unknown) => this.#context.retryLog.note('reading a timer', error))
   }
 
@@ -165,7 +165,7 @@ export class Timers {
     return stats
   }
 
-  /** An operator drops work in the store, and tells no replica. */
+  /** Polls for running attempts that can no longer commit. An operator drops work in the store, and tells no replica. */
   #watchAttempts(): void {
     const task = storeTask(this.#runtime.scope, 'checking the running timers', ENTITY_POLL_MS, async () => {
       await this.#context.turns.cancelLost(this.#loads)
@@ -178,7 +178,7 @@ export class Timers {
     await Promise.all(timers.flatMap((timer) => this.#take(timer) ?? []))
   }
 
-  /** Passes a timer to its owner, or holds it here. Returns a promise if it must be read first. */
+  /** Passes a timer to its owner, or schedules it here. Returns a promise if it must be read first. */
   #take(timer: FoundTimer): Promise<void> | undefined {
     if (!isNear(timer) || this.#queues.has(timer) || this.#upcoming.has(timer)) return undefined
     const route = this.owners.routeAndNotify(timer, timer.passed ?? [])
@@ -190,7 +190,10 @@ export class Timers {
     return undefined
   }
 
-  /** A due send of a synchronous function needs no read, because its next step is the claim, which checks all of it. */
+  /**
+   * Trusts a peer's notice of a due send to a synchronous function, which saves a read. The claim then compares the
+   * whole send with the store.
+   */
   #fromNotice({ path, name, id, due, call }: FoundTimer, passed: readonly string[]): Work | undefined {
     if (call === undefined || due > wallTime() || passed.length > 0) return undefined
     const work = workOf({ path, name, id, due, attempts: 0, error: '', body: toBytes(call) }, passed)
@@ -212,7 +215,7 @@ export class Timers {
   }
 
   #hold(work: Work): void {
-    // An owner of release 0.3.0 would postpone it again at its due time, and may always be first.
+    // An owner of release 0.3.0 that lacks the code postpones the timer whenever it is due. This replica must be first.
     const runsEarly = readTimer(work.timer).type === 'lacksCode' && this.owners.hasOldOwner(work.timer)
     if (work.timer.due > (runsEarly ? wallTime() + 1.5 * ENTITY_POLL_MS : wallTime())) this.#upcoming.add(work)
     else this.#enqueue(work)
@@ -220,7 +223,7 @@ export class Timers {
 
   #enqueue(work: Work): void {
     const queue = this.#queues.add(work)
-    // Work without a limit need not wait for its key's work that has one.
+    // Work without a limit need not wait behind limited work of the same key.
     if (queue === undefined && limitOf(work) === undefined) this.#limits?.interrupt(work.timer.path)
     if (queue === undefined) return
     const runner = new KeyRunner(this.#context, queue)
@@ -240,7 +243,7 @@ export class Timers {
   }
 }
 
-/** Whether a poll may have passed its time already. The poller's clock may be a little ahead. */
+/** Whether a poll may already have read past the timer's due time. The poller's clock may be a little ahead. */
 function isNear(timer: FoundTimer): boolean {
   return timer.due <= horizon() + ENTITY_POLL_MS && willFire(timer)
 }

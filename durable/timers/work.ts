@@ -16,19 +16,19 @@ export type FoundTimer = TimerNotice & Partial<StoredTimer>
 
 /** A timer or send that this replica will run. */
 export interface Work {
-  /** As it was read. The store may have changed since. */
+  /** The timer as it was read. The store may have changed since. */
   readonly timer: TimerEntry
   readonly kind: string
   readonly key: string
   readonly functionName: string
-  /** That of its arguments. */
+  /** The version of the stored arguments. */
   readonly version: number
-  /** Packed; undefined if it is large. */
+  /** The packed call, or undefined if it is too large to keep in memory. */
   readonly body: string | undefined
   readonly bodyBytes: number
-  /** Whether it is known only from a peer's notice. Its claim must then compare the body too. */
+  /** Whether the timer is known only from a peer's notice. Its claim must then compare the body too. */
   readonly isUnverified?: boolean
-  /** The peer ids of replicas that cannot run it. */
+  /** The peer ids of the replicas that were passed over, because they cannot run the timer. Notices send it under this name. */
   readonly passed: readonly string[]
 }
 

@@ -16,7 +16,7 @@ import type { Turn } from './turn.ts'
 
 /** Keys in one load or commit. @limit Internal */
 const MAX_BATCH_KEYS = 256
-/** A commit ends with the key that passes this size. @limit Internal */
+/** A commit takes no further key once it has passed this size. @limit Internal */
 const MAX_BATCH_BYTES = 16 * 1024 * 1024
 /** A commit runs beside another only if it has this many keys. */
 const SECOND_LANE_KEYS = 8
@@ -25,7 +25,7 @@ const MAX_KEY_QUEUE = 100_000
 
 export const STALE: Refusal = { code: 'STALE', message: 'the entity was changed elsewhere' }
 
-/** An entity that has calls now. */
+/** The in-memory state of an entity while calls, timers or commits use it. */
 export class Activation {
   readonly path: string
   readonly lock = new Semaphore(1, MAX_KEY_QUEUE, tooManyCalls)
@@ -36,7 +36,7 @@ export class Activation {
   /** Settles when all changes so far are durable or refused. */
   settled: Promise<Refusal | undefined> | undefined
   turn: Turn | undefined
-  /** Its calls and commits. */
+  /** The calls and commits that use this activation. At 0, its row moves to the idle cache. */
   users = 0
 
   constructor(path: string, row: Row | undefined) {
@@ -54,7 +54,7 @@ class Pending {
   readonly outcome = Promise.withResolvers<Refusal | undefined>()
   readonly receipts: StoredReceipt[] = []
   readonly sends: StoredTimer[] = []
-  /** By name; undefined deletes it. */
+  /** By name. An undefined value deletes the timer. */
   readonly timers = new Map<string, StoredTimer | undefined>()
   /** The first of the sends that share this commit. The row's revision fences the others. */
   fired: StoreWrite['fired']
@@ -64,7 +64,7 @@ class Pending {
   revision: number | undefined
   run: unknown
   readonly afterCommit: (() => void)[] = []
-  /** The ids of the first receipts. Only a page's calls need them. */
+  /** An index of `receipts`. It is built on demand, because only a page's calls need it. */
   #receiptIds: Set<string> | undefined
 
   hasReceipt(id: string): boolean {
@@ -110,7 +110,7 @@ export interface CommitListener {
   readonly committed: (write: StoreWrite, sentAt: number, run: unknown) => void
   /** Unless the refusal is `STALE`, the write may have been applied. */
   readonly refused: (write: StoreWrite, refusal: Refusal) => void
-  /** Ends the use of an activation that its commit held. */
+  /** Drops a commit's reference to an activation. */
   release(activation: Activation): void
 }
 
@@ -120,16 +120,19 @@ interface BatchEntry {
   readonly write: StoreWrite
 }
 
-/** Group commit: a request takes all keys that have waited. Under load two run at a time, so that Node works while the store does. */
+/**
+ * Group commit: one request to the store writes all keys that wait. Under load, two requests run at a time, so that
+ * Node and the store work in parallel.
+ */
 export class Commits {
   readonly #store: Store
   readonly #listener: CommitListener
-  /** The keys that wait for a request, and those that are in one. No key is in both. */
+  /** A dirty key waits for a request, and a writing key is part of a running request. No key is in both sets. */
   readonly #dirty = new Set<Activation>()
   readonly #writing = new Set<Activation>()
   readonly #idle = new Condition()
   readonly #scope = batchScope()
-  /** The loops that send requests. */
+  /** The number of loops that send requests: 0, 1 or 2. */
   #lanes = 0
 
   constructor(store: Store, listener: CommitListener) {
@@ -165,7 +168,10 @@ export class Commits {
     await this.#idle.until(() => this.#lanes === 0)
   }
 
-  /** Whether another request should begin. A second is worth its cost only for several keys, and if the store runs both at once. */
+  /**
+   * Whether another loop should begin. A second request is worth its cost only for several keys, and if the store runs
+   * both at once.
+   */
   #needsLane(): boolean {
     if (this.#lanes === 0) return true
     return this.#lanes === 1 && this.#dirty.size >= SECOND_LANE_KEYS && this.#store.hasSingleWriter !== true
@@ -218,7 +224,7 @@ export class Commits {
 
   #take(): BatchEntry[] {
     const batch = []
-    // Otherwise all callers would go on waiting for the same request, and this process would be idle meanwhile.
+    // Half of the keys stay for the other loop. If all callers waited for one request, this process would be idle.
     const leavesHalf = this.#lanes === 2 && this.#writing.size === 0 && this.#dirty.size >= 2 * SECOND_LANE_KEYS
     const maxKeys = Math.min(MAX_BATCH_KEYS, leavesHalf ? Math.ceil(this.#dirty.size / 2) : Infinity)
     let bytes = 0
@@ -244,7 +250,7 @@ export class Commits {
   }
 }
 
-/** One request at a time takes all questions that have waited. */
+/** Batches look-ups. One request runs at a time, and the next takes the questions that have arrived meanwhile. */
 export class Batcher<Question, Answer> {
   readonly #request: (questions: Question[]) => Promise<Answer[]>
   readonly #waiting: [Question, PromiseWithResolvers<Answer>][] = []
@@ -269,11 +275,11 @@ export class Batcher<Question, Answer> {
       const batch = this.#waiting.splice(0, MAX_BATCH_KEYS)
       try {
         const answers = await this.#request(batch.map(([question]) => question))
-        // The unanswered ones keep their order.
+        // The unanswered questions keep their order.
         this.#waiting.unshift(...batch.splice(answers.length))
         for (const [index, [, answer]] of batch.entries()) answer.resolve(answers[index]!)
       } catch (error) {
-        // The others would only wait for the same failure.
+        // The waiting questions fail too, because their request would only meet the same failure.
         for (const [, answer] of [...batch, ...this.#waiting.splice(0)]) answer.reject(error)
       }
     }
@@ -302,7 +308,7 @@ export class Loads {
   }
 }
 
-/** A store of the user's own may throw anything, which counts as passing. */
+/** Turns a store's error into a refusal. A custom store may throw any error, which counts as transient. */
 export function storeRefusal(error: unknown): Refusal {
   if (!(error instanceof StoreFailed))
     return { code: 'UNAVAILABLE', message: `the store failed: ${describeError(error)}` }

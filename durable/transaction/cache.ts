@@ -4,17 +4,20 @@ import type { StoreResult } from '../store/store.ts'
 
 /** The memory for idle entities in one replica. Others are read from the store again. @limit Internal */
 export const ENTITY_CACHE_BYTES = 64 * 1024 * 1024
-/** The same for runs. Most are used for a moment and never again, so they must not displace the entities. @limit Internal */
+/**
+ * The memory for idle runs. Most runs are used for a moment and never again, so they must not displace the entities.
+ * @limit Internal
+ */
 const RUN_CACHE_BYTES = 8 * 1024 * 1024
 /** What a map entry and its two strings take beside their characters. */
 const ENTRY_BYTES = 100
 
-/** An entity as a replica knows it. Without a state it has no row. */
+/** A replica's copy of an entity's row. `state` is undefined if the entity has no row. */
 export interface Row {
   /** The last revision that is known to be durable. */
   rev: number
   version: number
-  /** Packed. It may be newer than `rev`. */
+  /** The packed state. It may have changes since `rev` that are not durable yet. */
   state: string | undefined
 }
 
@@ -44,7 +47,7 @@ export class IdleCache {
   }
 }
 
-/** Keeps each row as one string. Two generations bound the memory without a list. */
+/** An approximate LRU cache, with each row as one string. When the young generation is full, the old one is dropped. */
 class Generations {
   readonly #maxBytes: number
   #young = new Map<string, string>()

@@ -5,15 +5,15 @@ import { type Activation, type Loads, storeRefusal } from './batches.ts'
 import type { Row } from './cache.ts'
 import type { Call, Order } from './call.ts'
 
-/** The pages whose calls to one key need no look-up. Others take longer. */
+/** The tokens that a row remembers, about one for each page. The next call of any other page needs a look-up in the store. */
 const REMEMBERED_TOKENS = 1_000
 
 const OUT_OF_ORDER: Refusal = { code: 'OUT_OF_ORDER', message: "it is not this call's turn" }
 
-/** The tokens of the calls that a row has. A refused write replaces the row, and so forgets them. */
+/** The tokens of the last calls that were applied to each row. A refused write replaces the row, and so forgets them. */
 const tokensOfRows = new WeakMap<Row, Set<string>>()
 
-/** Notes a call that has succeeded, and whose write is queued. */
+/** Records the token of a call that has succeeded, and whose write is queued. */
 export function recordToken(row: Row, { token, after }: Order): void {
   const tokens = tokensOfRows.get(row) ?? new Set()
   tokensOfRows.set(row, tokens)
@@ -22,8 +22,8 @@ export function recordToken(row: Row, { token, after }: Order): void {
 }
 
 /**
- * Whether a call may run without asking the store, because the row has just taken the call before it. If it is not as new as
- * it says, the store refuses its write.
+ * Whether a call may run without asking the store, because its predecessor was just applied to the row. If the call's
+ * `isNew` is wrong, the store refuses its write.
  */
 export function followsAtOnce({ row, pending }: Activation, { order, idReceipt }: Call): boolean {
   if (order?.isNew !== true || order.after === undefined || order.closes.length > 0 || row === undefined) return false

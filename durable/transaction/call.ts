@@ -28,7 +28,7 @@ export interface Call extends TurnCall {
   readonly args: readonly unknown[]
   /** Set if a page's user has called. */
   readonly user?: string | undefined
-  /** The receipt of its round. A timer has none. */
+  /** The receipt that all attempts of the call's round share. A timer has none. */
   readonly receipt?: Receipt
   /** The receipt of its idempotency id, if it has one. */
   readonly idReceipt?: Receipt | undefined

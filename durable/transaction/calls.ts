@@ -17,7 +17,7 @@ import { receiptsToWrite, replyFromReceipts } from './receipts.ts'
 import { type Changes, refuseNewer, shownStateOf, stateOf, type TransactionContext } from './transaction.ts'
 import { refuseUser } from './user-access.ts'
 
-/** How often a replica looks whether another's attempt has ended. */
+/** How often a replica checks whether a timer's attempt at another replica has ended. */
 export const CLAIM_CHECK_MS = 250
 
 export interface Outcome {
@@ -41,7 +41,7 @@ export interface CallsOptions extends Omit<CommitListener, 'release'> {
   readonly fieldsOf: TransactionContext['fieldsOf']
   /** Whether a key must wait for another replica's attempt that holds it. */
   readonly keepsKey: (path: string, claim: TimerClaim) => Promise<boolean>
-  /** Throws once a nested call is found to wait in a cycle. It ends with its scope. */
+  /** Throws once a nested call is found to wait in a cycle. A cancel of the current scope ends the search. */
   readonly findCycle: (call: Call) => Promise<never>
 }
 
@@ -70,7 +70,7 @@ export class Calls {
   /**
    * Resolves when the outcome is durable.
    *
-   * @param mayGuess whether a start may first run without a load
+   * @param mayGuess whether a run's start may first try without a load, on the guess that its key is new
    * @throws what the function threw
    */
   async serve(call: Call, mayGuess = true): Promise<Reply> {
@@ -135,7 +135,7 @@ export class Calls {
     return status?.type === 'running' && (await this.#options.keepsKey(path, status.claim))
   }
 
-  /** A call that holds other keys may be waiting for itself. */
+  /** Waits for a key's lock, and meanwhile looks for a deadlock, because the callers of a nested call hold other keys. */
   #acquireNested({ lock }: Activation, call: Call): Promise<void> | undefined {
     const scope = new CancelScope(currentScope())
     const waiting = lock.acquire(scope)
@@ -163,10 +163,10 @@ export class Calls {
     // A look-up must see the writes of earlier calls. An async function can act on the world, which no refusal undoes.
     if (activation.settled !== undefined && (looksUp || !isSynchronous)) await untilCancelled(scope, activation.settled)
 
-    // It is asked first, so that the row is not older than its answer.
+    // The order is looked up before the row, so that the row has the changes of any predecessor that is found.
     const ordered = looksUp && given.order !== undefined ? lookUpOrder(this.loads, given, given.order) : undefined
     const reply = looksUp || activation.row === undefined ? await this.#load(activation, given, scope) : undefined
-    // A stored result is no longer for a user who has lost the key since.
+    // `allow` also guards a stored result, because the user may have lost access since the first attempt.
     if (reply !== undefined) return { reply: isAnswer(reply) ? (refuseCaller(activation, given) ?? reply) : reply }
     const call = ordered === undefined ? given : await untilCancelled(scope, ordered)
     if ('code' in call) return { reply: call }
@@ -176,7 +176,7 @@ export class Calls {
     if (refusal !== undefined) return { reply: refusal }
 
     const denial = refuseCaller(activation, call)
-    // Like an error, it holds only if the store confirms the row.
+    // Like a function's error, a denial counts only if the store confirms that the row was current.
     if (denial !== undefined)
       return { reply: denial, settled: this.commits.add(activation, undefined, receiptsToWrite(call, undefined)) }
     return await this.runFunction(activation, call, scope)
@@ -192,7 +192,7 @@ export class Calls {
       wasAsync = isThenable(returned)
       this.synchronous.recordReturn(fn, wasAsync)
       const value = isThenable(returned) ? await run.untilReturned(returned) : returned
-      // A function that blocks past its deadline gives the timer no chance.
+      // The function may have blocked the event loop past its deadline. The pause lets the deadline's timer fire.
       if (run.isPastDeadline) await pause(1, { scopes: [scope] })
       run.succeed(value)
     } catch (error) {
@@ -280,8 +280,8 @@ function needsLookUp({ isRepeat, idReceipt, user }: Call): boolean {
 }
 
 /**
- * Whether a call may run without a load, as if its key had no row. If it has one, the store refuses the write. A traced start
- * may not, because its span would show a run that never was.
+ * Whether a call may run without a load, as if its key had no row. If the row exists, the store refuses the write. A traced
+ * start always loads, because its span would show a run that never was.
  */
 function isLikelyNew(call: Call): boolean {
   return call.name === 'start' && call.kind.workflow !== undefined && !needsLookUp(call) && !currentTracing()
@@ -299,7 +299,7 @@ function refuseCaller(activation: Activation, { kind, key, name, user, args }: C
 /** Refuses a row that newer code has migrated. */
 export function refuseNewerRow(activation: Activation, kind: Kind): Refusal | undefined {
   const refusal = refuseNewer(kind, activation.path, activation.row!.version)
-  // The row may be deleted or restored meanwhile, so the next call loads it again. A running commit still needs it.
+  // The row may be deleted or restored meanwhile, so the next call loads it again. But a running commit needs the row.
   if (refusal !== undefined && activation.settled === undefined) activation.row = undefined
   return refusal
 }
@@ -313,8 +313,8 @@ function isThenable(value: unknown): value is PromiseLike<unknown> {
 }
 
 /**
- * Learns from their runs which functions are synchronous. Those can be run again on a newer row, so they may start on
- * one that is cached or not yet durable. Any other counts as async: it may act on the world, which no refusal undoes.
+ * Learns from their runs which functions are synchronous. Such a function can run again, so it may start on a row that is
+ * not durable yet. Any other function counts as async: it may have side effects, which no refusal undoes.
  *
  * The keyword `async` would not tell, because `(self) => charge(self)` lacks it.
  */

@@ -15,13 +15,12 @@ import { type Changes, checkSize, Transaction, type TransactionContext } from '.
 import { Turn } from './turn.ts'
 
 /**
- * A function that ignores a cancel keeps its key for the first time in a timer, and for the second in a call. It is
- * then abandoned.
+ * How long a function that ignores its cancel keeps its key, in a timer and in a call. The function is then abandoned.
  * @limit Internal, with ABANDON_CALL_MS
  */
 const ABANDON_TIMER_MS = 1_000
 const ABANDON_CALL_MS = 30_000
-/** The same for a timer of an actor that stops, which must have time left to record the attempt. */
+/** A stopping actor abandons a timer's function sooner, to have time left to record the attempt. */
 export const ABANDON_AT_STOP_MS = 400
 
 /** Runs a call's function on the loaded row, and records what it returned and changed. It writes nothing. */
@@ -29,9 +28,9 @@ export class FunctionRun {
   readonly call: Call
   /** The row that the function sees. */
   readonly row: Row
-  /** Set if it has succeeded. */
+  /** Set if the function has succeeded. */
   reply: Reply | undefined
-  /** Set if it has failed. */
+  /** Set if the function has failed. */
   failure: { readonly error: unknown } | undefined
   changes: Changes | undefined
   /** The encoded result, if a receipt must hold it. */
@@ -49,7 +48,7 @@ export class FunctionRun {
     this.#scope = scope
     this.#turn = new Turn(scope, call, activation.settled?.then(requireDurable))
     activation.turn = this.#turn
-    // Only a nested call awaits it. The refusal also reaches this call through its own commit.
+    // The function may never await this promise. The refusal also reaches this call through its own commit.
     this.#turn.isDurable?.catch(() => {})
   }
 
@@ -62,11 +61,11 @@ export class FunctionRun {
     const { kind, name, args } = this.call
     const self = new Transaction(this.call, this.row, this.#turn, context)
     this.#self = self
-    // One loop runs the timers and sends of a key, which many requests may have caused.
+    // Each function gets its own async context, because one loop runs a key's sends for many different requests.
     return inContextCopy(() => this.#turn.run(kind.functions.get(name)!, self, ...args))
   }
 
-  /** Waits for an async function. One that ignores a cancel cannot commit, and must not hold its key for ever. */
+  /** Waits for an async function. If the function ignores a cancel, the wait ends after a grace period, to free the key. */
   async untilReturned(returned: PromiseLike<unknown>): Promise<unknown> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>()
     const scope = this.#scope
@@ -76,7 +75,7 @@ export class FunctionRun {
         scope.run(warnOfAbandoning, this.call)
         reject(reason)
       })
-      // It must not keep a stopped actor's process alive.
+      // The timer must not keep a stopped actor's process alive.
       if ('unref' in timer) timer.unref()
     })
     returned.then(resolve, reject)
@@ -88,7 +87,7 @@ export class FunctionRun {
     }
   }
 
-  /** Records the value and the changes. Records nothing if it throws: after a cancel, or if they cannot be stored. */
+  /** Records the value and the changes. Throws instead after a cancel, or if they cannot be stored. */
   succeed(value: unknown): void {
     const { call } = this
     const turn = this.#turn

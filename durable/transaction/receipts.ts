@@ -1,4 +1,4 @@
-// Which receipts a call writes, and what those in the store mean for it. docs/internals/commit-once.md explains why.
+// Which receipts a call writes, and what stored receipts mean for a call. docs/internals/commit-once.md explains why.
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { ORDER_KEPT_MS, type Refusal, type Reply } from '../kind/protocol.ts'
@@ -11,7 +11,7 @@ const NO_BYTES = new Uint8Array()
 
 const SPENT: Refusal = { code: 'SPENT', message: 'an earlier attempt has ended without a change' }
 
-/** Whether a call that has succeeded must store its result. One that changes nothing can run again, unless it has an id. */
+/** Whether a call that has succeeded must store its result. A call that changes nothing can run again, unless it has an id. */
 export function storesResult({ receipt, idReceipt }: Call, hasChanges: boolean): boolean {
   return receipt !== undefined && (hasChanges || idReceipt !== undefined)
 }
@@ -36,7 +36,7 @@ export function receiptsToWrite(
 /**
  * The reply to a call that must not run, or undefined if it may.
  *
- * @param loaded has the receipt of the call's id, or else that of its round
+ * @param loaded has the receipt of the call's id, or without an id the receipt of its round
  * @param ofRound has the receipt of the round, for a repeat with an id
  * @throws GreenroomError `ERASED`
  */

@@ -1,4 +1,4 @@
-// Makes a step's call commit once for as long as the step can run again, which no expiry of a receipt can foresee.
+// Makes a step's call commit once for as long as the step can run again. A receipt would not do, because it expires.
 //
 // The call's own commit stores two records under the path of the step's run, as pages. One has the result. The other marks
 // that the step has made its nth call of this function and key. They are deleted when the step succeeds, or with the run.
@@ -17,7 +17,7 @@ const RECORD_MARGIN_BYTES = 16
 /** The records of one call. */
 export class StepRecords {
   readonly names: readonly [result: string, mark: string]
-  /** Whether an earlier attempt has made another call in this one's place. It is known after {@link load}. */
+  /** Whether an earlier attempt of the step has made a different nth call of this function and key. {@link load} sets it. */
   isPlaceTaken = false
   readonly #runPath: string
   readonly #runId: string
@@ -44,7 +44,7 @@ export class StepRecords {
     return timer && (unpackCall(fromBytes(timer.body)).args[0] as Uint8Array)
   }
 
-  /** There are none if the run is gone or in another store, because nothing would delete them. */
+  /** The records to commit. There are none if the run is gone or in another store, because nothing would delete them. */
   toWrite(result: Uint8Array): StoredTimer[] {
     if (!this.#hasRun) return []
     const kept = result.length + RECORD_MARGIN_BYTES > MAX_STATE_BYTES ? ERASED_RESULT : result

@@ -65,16 +65,16 @@ export interface Changes {
   readonly fields: StoredFields | undefined
   /** Applies before `timers`. */
   readonly clearsTimers: boolean
-  /** By stored name; undefined deletes it. */
+  /** By stored name. An undefined value deletes the timer. */
   readonly timers: Iterable<readonly [string, StoredTimer | undefined]>
   readonly sends: readonly StoredTimer[]
   /** The timer or send that made the call. */
   readonly fired?: StoreWrite['fired']
-  /** The row's next revision, if it must be a certain one. */
+  /** The row's next revision. Only a hold sets it; any other write gets a random revision. */
   readonly revision?: number
   /** Called in order when these changes are durable. */
   readonly afterCommit?: readonly (() => void)[] | undefined
-  /** The state of a run's row, which spares its driver a decoding. */
+  /** The decoded state of a run's row, so that its driver need not decode it again. */
   readonly run?: unknown
 }
 
@@ -95,7 +95,7 @@ export class Transaction implements Self<unknown> {
   readonly #row: Row
   readonly #startOrder: StartOrder | undefined
   readonly #context: TransactionContext
-  /** The state that needs no write, and whether there is a row for it. */
+  /** The packed state before the function's changes. An equal state needs no write. */
   #before: string
   #hasRow: boolean
   #isDeleted = false
@@ -228,7 +228,10 @@ export class Transaction implements Self<unknown> {
     return this.#startOrder
   }
 
-  /** Calls back if this call changes something, when that is durable. After a failure of the store it does not, whatever was stored. */
+  /**
+   * Calls back when this call's changes are durable. There is no callback without changes, or after a failure of the
+   * store, even if the write was applied.
+   */
   afterCommit(callback: () => void): void {
     this.#afterCommit ??= []
     this.#afterCommit.push(callback)
@@ -290,7 +293,10 @@ export class Transaction implements Self<unknown> {
     this.#timers.set(name, withStatus(page, { type: 'page', lastError: '' }))
   }
 
-  /** A call may not make `fields` throw. If that has thrown on the stored state too, the row stays stale instead. */
+  /**
+   * Computes the new state's fields. An error of `fields` fails the call, unless `fields` throws on the old state too.
+   * The row then commits with stale fields.
+   */
   #fieldsToCommit(path: string): StoredFields | undefined {
     try {
       return this.#context.fieldsOf(this.#kind, path, this.state)
@@ -328,7 +334,7 @@ export class Transaction implements Self<unknown> {
   #schedule(path: string, name: string | undefined, due: number, call: StoredCall): StoredTimer {
     this.#checkOpen()
     const body = checkSize(packCall(call), `the arguments for ${call.name}`, 'pass a key to them instead')
-    // A retry rewrites many pages, which their size bounds.
+    // Journal pages count only by their bytes, because the retry of a run rewrites many.
     if (call.name !== '$page') this.#count += 1
     if (this.#count > MAX_CALL_TIMERS)
       throw new LimitExceeded('MAX_CALL_TIMERS', `a call sets over ${MAX_CALL_TIMERS} timers and sends: split it`)

@@ -10,7 +10,7 @@ import { pack } from '../store/format.ts'
 const prefix = randomBytes(12).toString('base64url')
 let serial = 0
 
-/** An id for a call or a timer. Those of one process are in order, so the store appends them to its index. */
+/** An id for a call or a timer. The ids of one process ascend, so the store appends them to its index. */
 export function newId(): string {
   return prefix + (serial++).toString(36).padStart(7, '0')
 }
@@ -19,11 +19,11 @@ export function newId(): string {
 export interface TurnCall {
   readonly path: string
   readonly name: string
-  /** The same in each run. */
+  /** The same each time that the function runs for this call. */
   readonly callId: string
-  /** Until when it may run again, in milliseconds since 1970. */
+  /** Until when the function may run again for this call, in milliseconds since 1970. */
   readonly lastRun: number
-  /** The paths that the calls above it hold. */
+  /** The paths that the outer calls of a nested call have locked. */
   readonly chain: readonly string[]
   /** Set if the function is a workflow's step. */
   readonly step?: StepRequests
@@ -34,7 +34,7 @@ export interface StepRequests {
   readonly run: { readonly workflow: string; readonly key: string }
   /** Counts a call that has an idempotency id, and returns what its replica must know of the step. */
   countCall(path: string, name: string, id: string): CallingStep
-  /** Reports a call in whose place an earlier attempt has made another. */
+  /** Warns that an earlier attempt of the step has made a different call in this call's place. */
   warnOfOtherCall(functionId: string): void
   /** Makes a request, and repeats it while the store is down if `mayRepeat`. Either way the outage uses no attempt. */
   outlast<T>(request: () => Promise<T>, mayRepeat: boolean): Promise<T>
@@ -51,7 +51,7 @@ export class Turn extends CancelScope {
   hasEnded = false
   /** The function id of each nested call that has only returned the result of an earlier run. */
   readonly skipped: string[] = []
-  /** How often it has made each nested call. */
+  /** How often the function has made each nested call, by the call's hash. */
   #made: Map<string, number> | undefined
 
   constructor(parent: CancelScope, of: TurnCall, isDurable: Promise<void> | undefined) {
@@ -77,7 +77,7 @@ export class Turn extends CancelScope {
     return chain
   }
 
-  /** The idempotency id of a nested call. Another run makes the same one, and so finds the receipt. */
+  /** The idempotency id of a nested call. A second run of the function derives the same id, and so finds the receipt. */
   idOf(path: string, name: string, args: readonly unknown[]): string {
     const { of } = this
     const values = args.map((arg) => (isPortal(arg) ? null : arg))

@@ -88,7 +88,10 @@ function lookForRequests({ run, host, path, now }: RunRow): Promise<boolean> | u
   return host.loadTimer({ path, name: run.replacingSend }).then((send) => send !== undefined && willFire(send))
 }
 
-/** Notes a send's replacement or cancel. An older request may follow, if its transaction was still open. */
+/**
+ * Wraps a handler, to record when a send has replaced or cancelled the run. An application's older request may still
+ * arrive, if its transaction was open.
+ */
 function asSend<Args extends unknown[]>(handler: (row: RunRow, ...args: Args) => void): typeof handler {
   return (row, ...args) => {
     const before = row.run.decidedAt

@@ -22,7 +22,7 @@ export class RunStats {
   /** By workflow. */
   readonly #stuck = new Map<string, Stuck>()
   readonly #queues: QueueStats
-  /** They are apart, so that counting a long queue does not delay the news of a stuck run. */
+  /** Stuck runs and queues are read separately, so that counting a long queue does not delay the news of a stuck run. */
   readonly #reads = [new PacedRead(() => this.#readAll()), new PacedRead(() => this.#queues.readAll())]
 
   constructor(finder: RunFinder, drivers: Drivers, isOwn: (ref: RunRef) => boolean, queueOf: (kind: Kind) => Queue) {

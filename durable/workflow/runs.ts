@@ -68,7 +68,7 @@ export class Runs implements RunHost {
   readonly drivers: Drivers
   readonly stats: RunStats
   readonly loadTimer: LoadTimer
-  /** Set if the check of the open runs at its start was incomplete. */
+  /** Set if the check of the open runs at this replica's start was incomplete. */
   trialWarning: string | undefined
   readonly #options: RunsOptions
   readonly #log: RetryLog
@@ -174,7 +174,7 @@ export class Runs implements RunHost {
     return applyMessage(kind, this, self, message)
   }
 
-  /** Starts or informs the driver of a row that this replica has changed. Returns the run's status, if it is one. */
+  /** Starts or informs the driver of a row that this replica has changed. Returns the status, if the row is a run. */
   onCommit({ path, state }: StoreWrite, sentAt: number, decoded: unknown): RunStatus | undefined {
     const ref = this.#refOf(path)
     if (ref === undefined) return undefined
@@ -187,7 +187,7 @@ export class Runs implements RunHost {
     return run.status
   }
 
-  /** Takes a write that the store has refused, or may have applied without an answer. */
+  /** Reacts to a write that the store has refused, or may have applied without an answer. */
   onRefusal({ path, base }: StoreWrite, { code }: Refusal): void {
     const ref = this.#refOf(path)
     if (ref === undefined) return
@@ -198,7 +198,7 @@ export class Runs implements RunHost {
       this.#askDriverToYield(ref).catch((error: unknown) => this.#log.note('reading a run', error))
   }
 
-  /** Takes the notice that a row was changed elsewhere. */
+  /** Reacts to the notice that a row was changed elsewhere. */
   onChange(path: string): void {
     const ref = this.#refOf(path)
     // A poll or the run's timer makes up for a failure.
@@ -221,7 +221,7 @@ export class Runs implements RunHost {
     if (isAble && !prefersOwner) return own
     const able = this.#candidates(kind).filter(({ record }) => fits(record) && (isAble || record.peerId !== own.peerId))
     const chosen = choose(able, key)?.record
-    // A silent replica may fit. Its return must be noticed, however short the silence is.
+    // A silent replica may have code that fits the run. The sweeper must notice its return, even after a short silence.
     if (chosen === undefined && misfits.length > 0) this.#sweeper.followReplicas(kind.name)
     return chosen === undefined ? (isAble ? own : undefined) : { peerId: chosen.peerId, inc: chosen.inc }
   }
@@ -267,7 +267,10 @@ export class Runs implements RunHost {
     this.#inbox = new Inbox({ scope: runtime.scope, stored, calls, clock, host: this, owners })
   }
 
-  /** A run with a slot stays at its replica. Its commits, step after step, could keep a cancel from ever committing here. */
+  /**
+   * Asks a driver at another replica to pause between its commits. A run with a slot does not move to its key's
+   * replica, so a cancel here could conflict with each of its steps.
+   */
   async #askDriverToYield({ kind, key, path }: RunRef): Promise<void> {
     const run = await this.calls.load(path)
     const driver = driverOf(run)

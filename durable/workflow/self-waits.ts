@@ -1,4 +1,4 @@
-// The steps of an actor that wait for a run of their own workflow. Each holds a slot that this run may need.
+// The steps of an actor that wait for a run of their own workflow. Each step holds a slot that the awaited run may need.
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import { Turn } from '../transaction/turn.ts'

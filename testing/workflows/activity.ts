@@ -87,7 +87,7 @@ export class Activity implements Disposable {
     const waiting = this.#waiters()
     const inSteps = new Set<string>()
     for (const [scope, { path, id }] of this.#steps) {
-      // Its run has abandoned it.
+      // The run has abandoned this step.
       if ((scope as Turn).hasEnded) continue
       if (!waiting.has(scope)) return `the step ${id} of ${latest.get(path)!.name}`
       inSteps.add(path)
@@ -96,7 +96,10 @@ export class Activity implements Disposable {
     return path === undefined ? undefined : `the code between the steps of ${latest.get(path)!.name}`
   }
 
-  /** Returns `waiting` if all wait for the mesh, and `unsure` if the scenario may also be waiting for something else. */
+  /**
+   * Returns `waiting` if the scenario and all steps wait for the mesh, and `unsure` if the scenario may also be waiting
+   * for something else.
+   */
   judge(): 'working' | 'waiting' | 'unsure' {
     if (this.#work.hasIo || this.findWorker() !== undefined || isWaitingForIo()) return 'working'
     if (this.#work.hasOpenBody && performance.now() < this.#bodiesUntil) return 'working'

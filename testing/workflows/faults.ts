@@ -97,7 +97,7 @@ export class Faults {
     return { seen, id, byNumber: numberIn(type), bySource: numberIn(source) }
   }
 
-  /** Notes a possible fault. Returns true if it must happen now. */
+  /** Records a possible fault. Returns true if it must happen now. */
   #reach(target: Target, kind: WorkflowFaultKind, what: string, sameAs?: string): boolean {
     const { seen, id } = target
     const words = wordsOf(what, id, seen)

@@ -6,8 +6,8 @@ import { replayCost } from './replays.ts'
 import type { SeenRun } from './seen-runs.ts'
 
 /**
- * `checkWorkflows` replays each journal this often without effects. A long one gets as many replays as read the second
- * number of entries, and at least the third number. After a fault it gets just those.
+ * `checkWorkflows` replays each journal this often without effects. A long journal gets fewer replays, which read
+ * `DRY_ENTRIES` in all, but at least `MIN_DRY_REPLAYS`. After a fault, each journal gets only that minimum.
  * @limit Internal, with DRY_ENTRIES MIN_DRY_REPLAYS
  */
 const DRY_REPLAYS = 100

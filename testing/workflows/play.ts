@@ -1,4 +1,4 @@
-// Plays a scenario once, in a fresh test mesh and with at most one fault.
+// A play is one execution of a scenario, in a fresh test mesh and with at most one fault.
 import { setTimeout as delay } from 'node:timers/promises'
 import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { loadClient } from '../../durable/client/handle.ts'

@@ -10,7 +10,7 @@ const REQUEST_ENDS = ['undici:request:trailers', 'undici:request:error', 'http.c
 
 interface Request {
   readonly turn: Turn | undefined
-  /** Only that of `node:http` has these fields. No channel reports its end. */
+  /** Only a response of `node:http` has these fields. No channel reports its end. */
   response?: Partial<Pick<IncomingMessage, 'complete' | 'destroyed'>>
 }
 
@@ -25,7 +25,7 @@ export class RealWork implements Disposable {
   readonly #timers = new Set<Timer>()
   readonly #requests = new Map<unknown, Request>()
   readonly #programs = new Set<{ hasRef(): boolean | undefined }>()
-  /** A handle of zlib has a buffer while it works on that. */
+  /** A handle of zlib has a buffer only while it is working. */
   readonly #zlibHandles = new Set<{ readonly buffer?: unknown }>()
   readonly #stops: (() => unknown)[] = []
 
@@ -37,7 +37,7 @@ export class RealWork implements Disposable {
       if (type === 'ZLIB') this.#zlibHandles.add(resource as object)
       if (type !== 'Timeout' || !isWatched()) return
       this.#timers.add(resource)
-      // Its maker may yet call `unref`, as for a timeout that nobody waits for.
+      // The timer's creator may yet call `unref`, as for a timeout that nobody waits for.
       queueMicrotask(() => {
         if (resource.hasRef() && !resource._destroyed) onTimer()
       })

@@ -24,7 +24,7 @@ export class SeenRuns {
   readonly rounds: SeenRun[] = []
   /** By path, the last round. */
   readonly latest = new Map<string, SeenRun>()
-  /** The paths of those with the status `running`. */
+  /** The paths of the runs with the status `running`. */
   readonly running = new Set<string>()
   /** By path. */
   readonly #names = new Map<string, string>()
@@ -76,7 +76,7 @@ export class SeenRuns {
 function copyPage({ ref, calls, pages }: SeenRun, index: number): void {
   const name = pageName(index)
   const page = calls.loadTimer({ path: ref.path, name })
-  // Its reader gets the error. It has none if the mesh is closing.
+  // Whoever reads the page gets the error. Nobody reads it if the mesh is closing.
   page.catch(() => {})
   pages.set(name, page)
 }
