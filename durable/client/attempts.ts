@@ -28,13 +28,13 @@ import { isStart } from './starter.ts'
  * The name under which refusals of pages' requests are kept. An older replica refuses users and feeds, but serves the
  * same function to actors.
  */
-export function forPages(functionId: string): string {
+export function pageRefusalKey(functionId: string): string {
   return `${functionId} for pages`
 }
 
 /** The name under which the refusals of a call in this scope are kept. */
-export function purposeOf(functionId: string, scope: CancelScope): string {
-  return actingUser(scope) === undefined ? functionId : forPages(functionId)
+export function refusalKeyOf(functionId: string, scope: CancelScope): string {
+  return actingUser(scope) === undefined ? functionId : pageRefusalKey(functionId)
 }
 
 /** Decides for one call or stream which replica is tried next, and when to give up. */
@@ -45,14 +45,14 @@ export class Attempts {
   readonly #scope: CallScope
   readonly #isStream: boolean
   /** The replicas that have failed since the last pause. */
-  #passed: Set<Member> | undefined
+  #skipped: Set<Member> | undefined
   /** The replicas whose code or release cannot serve this request, with their reasons. */
   #unable: Map<Member, Error> | undefined
   #pauses = 0
   #failingSince: number | undefined
   #tooNewSince: number | undefined
   /** Why the last attempt failed. */
-  #last: Error | undefined
+  #lastError: Error | undefined
   #isWithoutReplica = false
   /** Whether some attempt has an unknown outcome. */
   #mayHaveRun = false
@@ -67,7 +67,7 @@ export class Attempts {
 
   /** A replica that can be called at once. If there is none, use {@link next}. */
   nextNow(): Member | undefined {
-    const replica = this.#replicas.choose(this.#key, this.#functionId, this.#passed)
+    const replica = this.#replicas.choose(this.#key, this.#functionId, this.#skipped)
     return replica?.isRegistered === true && !this.#scope.cancelled ? replica : undefined
   }
 
@@ -85,7 +85,7 @@ export class Attempts {
     const replicas = this.#replicas
     for (;;) {
       this.#scope.throwIfCancelled()
-      const replica = replicas.choose(this.#key, this.#functionId, this.#passed)
+      const replica = replicas.choose(this.#key, this.#functionId, this.#skipped)
       this.#isWithoutReplica = replicas.candidates(this.#functionId).length === 0
       if (replica?.isRegistered === true) return replica
       if (replica !== undefined) await this.#register(replica)
@@ -96,10 +96,10 @@ export class Attempts {
 
   /** A stream has yielded, so earlier failures no longer count. */
   succeeded(): void {
-    this.#passed = undefined
+    this.#skipped = undefined
     this.#failingSince = undefined
     this.#tooNewSince = undefined
-    this.#last = undefined
+    this.#lastError = undefined
     this.#pauses = 0
     this.#mayHaveRun = false
   }
@@ -115,7 +115,7 @@ export class Attempts {
     // A replica may be found silent while a cancelled call waits for its answer.
     if (error instanceof ActorDied) this.#scope.throwIfCancelled()
     if (this.#scope.cancelled || !(isReplicaLost(error) || wasRefused(error))) throw error
-    this.#pass(replica, error as Error)
+    this.#skip(replica, error as Error)
     if (refusesFunction(error)) this.#excludeReplica(replica, error)
   }
 
@@ -123,9 +123,9 @@ export class Attempts {
   refused(replica: Member, refusal: Refusal): void {
     const { code, message } = refusal ?? {}
     this.#mayHaveRun ||= code === 'UNAVAILABLE' || code === 'STORE_FAILED'
-    if (code === 'UNAVAILABLE') return this.#pass(replica, new StoreFailed(message, { isTransient: true }))
-    if (code === 'STORE_FAILED') return this.#passOrThrow(replica, new StoreFailed(message))
-    if (code === 'FIELDS_STALE') return this.#pass(replica, new GreenroomError('FIELDS_STALE', message))
+    if (code === 'UNAVAILABLE') return this.#skip(replica, new StoreFailed(message, { isTransient: true }))
+    if (code === 'STORE_FAILED') return this.#skipOrThrow(replica, new StoreFailed(message))
+    if (code === 'FIELDS_STALE') return this.#skip(replica, new GreenroomError('FIELDS_STALE', message))
     if (code === 'FIELDS_FAILED') return this.unable(replica, new GreenroomError('FIELDS_FAILED', message))
     if (code === 'UNKNOWN_FIELD') return this.unable(replica, new InvalidArgument(message))
     if (code === 'STORE_MISMATCH' || code === 'OUT_OF_ORDER') throw new GreenroomError(code, message)
@@ -133,13 +133,13 @@ export class Attempts {
     if (code === 'UNREADABLE') throw new Error(message)
     if (code === 'CLOSED') {
       const closed = new NotGranted(undefined, message)
-      this.#pass(replica, closed)
+      this.#skip(replica, closed)
       return this.#excludeReplica(replica, closed)
     }
     if (code !== 'STATE_TOO_NEW')
       throw new ProtocolError(`${replica.portal.name} does not serve ${this.#functionId} as an entity`)
     const error = new GreenroomError('STATE_TOO_NEW', message)
-    this.#pass(replica, error)
+    this.#skip(replica, error)
     // Real time, because gossip takes real time.
     this.#tooNewSince ??= performance.now()
     if (performance.now() - this.#tooNewSince > NEWER_REPLICA_MS) throw error
@@ -154,13 +154,13 @@ export class Attempts {
   /** Pauses after the caller's own store has not taken a start. Even a lasting fault does not end the call, because a replica may come. */
   async storeRefused({ code, message }: Refusal): Promise<void> {
     warnRarely(this.#replicas, 'store', `${this.#functionId} waits for a replica, because ${message}`)
-    this.#last = new StoreFailed(message, { isTransient: code === 'UNAVAILABLE' })
+    this.#lastError = new StoreFailed(message, { isTransient: code === 'UNAVAILABLE' })
     await this.pause()
   }
 
   /** Passes over a replica that cannot serve this one request, as during a deploy. Throws once none can. */
   unable(replica: Member, error: Error): void {
-    this.#passed = (this.#passed ?? new Set()).add(replica)
+    this.#skipped = (this.#skipped ?? new Set()).add(replica)
     this.#unable = (this.#unable ?? new Map<Member, Error>()).set(replica, error)
     if (!this.#replicas.candidates(this.#functionId).every((one) => this.#unable!.has(one))) return
     // The error of a replica that has understood the request says more than an old release's NotExposed.
@@ -169,11 +169,11 @@ export class Attempts {
 
   /** Waits a little longer each time, and then tries all replicas again. */
   async pause(): Promise<void> {
-    this.#checkPatience()
+    this.#checkStreamTimeout()
     const ms = actorPauseMs(this.#pauses)
     this.#pauses += 1
     if (ms > 0) await pause(ms, { scopes: [this.#scope] })
-    this.#passed = undefined
+    this.#skipped = undefined
   }
 
   /** Replaces a timeout with its cause, if that is known. */
@@ -190,13 +190,13 @@ export class Attempts {
     } catch (error) {
       this.#scope.throwIfCancelled()
       replica.avoid(true)
-      this.#pass(replica, error as Error)
+      this.#skip(replica, error as Error)
     }
-    if (!replica.isRegistered) this.#checkPatience()
+    if (!replica.isRegistered) this.#checkStreamTimeout()
   }
 
   async #waitForReplica(): Promise<void> {
-    this.#checkPatience()
+    this.#checkStreamTimeout()
     const refusal = this.#replicas.refuseGuest(this.#functionId, this.#scope)
     if (refusal !== undefined) await refusal
     const { members } = this.#replicas.router
@@ -204,37 +204,37 @@ export class Attempts {
     await withNamedWait(what, async () => await members.untilChanged(ENTITY_CALL_MS, this.#scope))
   }
 
-  #pass(replica: Member, error: Error): void {
-    this.#passed = (this.#passed ?? new Set()).add(replica)
-    this.#last = error
+  #skip(replica: Member, error: Error): void {
+    this.#skipped = (this.#skipped ?? new Set()).add(replica)
+    this.#lastError = error
   }
 
   /** Remembers that a replica does not serve this call. Throws once none does. */
   #excludeReplica(replica: Member, error: unknown): void {
     replica.refused(this.#functionId)
     // A replica that has refused an earlier call may have granted the right since.
-    const hasRefused = (one: Member): boolean => one.lacks(this.#functionId) && this.#passed!.has(one)
+    const hasRefused = (one: Member): boolean => one.lacks(this.#functionId) && this.#skipped!.has(one)
     if (this.#replicas.candidates(this.#functionId).every(hasRefused)) throw error
   }
 
   /** A lasting fault may be this replica's own, such as a wrong password. So each replica is tried once. */
-  #passOrThrow(replica: Member, error: Error): void {
-    this.#pass(replica, error)
-    if (this.#replicas.choose(this.#key, this.#functionId, this.#passed) === undefined) throw error
+  #skipOrThrow(replica: Member, error: Error): void {
+    this.#skip(replica, error)
+    if (this.#replicas.choose(this.#key, this.#functionId, this.#skipped) === undefined) throw error
   }
 
   /** Throws once a stream has been failing for as long as a call's default timeout. A stream may have no deadline. */
-  #checkPatience(): void {
+  #checkStreamTimeout(): void {
     if (!this.#isStream) return
     this.#failingSince ??= now()
     if (now() - this.#failingSince < ENTITY_CALL_MS) return
     throw (
-      this.#cause(ENTITY_CALL_MS) ?? this.#last ?? new DeadlineExceeded(ENTITY_CALL_MS, `calling ${this.#functionId}`)
+      this.#cause(ENTITY_CALL_MS) ?? this.#lastError ?? new DeadlineExceeded(ENTITY_CALL_MS, `calling ${this.#functionId}`)
     )
   }
 
   #cause(ms: number): Error | undefined {
-    const last = this.#last
+    const last = this.#lastError
     if (last instanceof StoreFailed || (last instanceof GreenroomError && last.code === 'STATE_TOO_NEW')) return last
     // A refusal and NO_MEMBER say that the call has not run.
     if (this.#mayHaveRun) return undefined

@@ -38,7 +38,7 @@ import { pack, pathOf } from '../store/format.ts'
 import { StoreFailed } from '../store/store.ts'
 import { newId, Turn } from '../transaction/turn.ts'
 import { trackSelfWait } from '../workflow/self-waits.ts'
-import { Attempts, purposeOf } from './attempts.ts'
+import { Attempts, refusalKeyOf } from './attempts.ts'
 import { routed } from './choose-view.ts'
 import { CallWindow } from './call-window.ts'
 import type * as Queries from './queries.ts'
@@ -146,7 +146,7 @@ export class EntityClient {
     const callId = unanswered?.callId ?? newId()
     const replicas = this.directory.replicasOf(kind)
     const scope = openCallScope(functionId, key, request, options)
-    const attempts = new Attempts(replicas, purposeOf(functionId, scope), key, scope)
+    const attempts = new Attempts(replicas, refusalKeyOf(functionId, scope), key, scope)
     let round: Round = { number: 0, isRepeat: unanswered !== undefined }
     let expires = unanswered?.expires ?? 0
     if (round.isRepeat) attempts.countUnanswered()
@@ -354,7 +354,7 @@ export class EntityClient {
   async #read(kind: string, key: string, scope: CallScope): Promise<unknown> {
     const functionId = `${kind}#${READ}`
     const replicas = this.directory.replicasOf(kind)
-    const attempts = new Attempts(replicas, purposeOf(functionId, scope), key, scope)
+    const attempts = new Attempts(replicas, refusalKeyOf(functionId, scope), key, scope)
     try {
       for (;;) {
         const replica = await attempts.next()
@@ -380,7 +380,7 @@ export class EntityClient {
     const { router } = replicas
     const outcome = scope.run(() => replica.portal[CALL_BY_ID](functionId, args))
     return router.follow(replica, replicas.whileAnswering(replica, outcome), async (error) => {
-      await scope.run(async () => await router.fail(replica, purposeOf(functionId, scope), error))
+      await scope.run(async () => await router.fail(replica, refusalKeyOf(functionId, scope), error))
       throw error
     }) as Promise<Result>
   }

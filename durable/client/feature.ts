@@ -39,9 +39,9 @@ export const entities: Feature = {
     serve(ENTITY_MARK, (runtime: ActorRuntime, peer, id) => replicaState.of(runtime)?.hasMark(peer, id) ?? null),
     serve(
       ENTITY_TIMERS,
-      (runtime: ActorRuntime, peer, news) => replicaState.of(runtime)?.takeNews(peer, news) ?? false,
+      (runtime: ActorRuntime, peer, news) => replicaState.of(runtime)?.receiveTimerNotices(peer, news) ?? false,
     ),
-    serve(ENTITY_CHANGED, (runtime: ActorRuntime, _peer, paths) => replicaState.of(runtime)?.takeChanges(paths)),
+    serve(ENTITY_CHANGED, (runtime: ActorRuntime, _peer, paths) => replicaState.of(runtime)?.receiveChangeNotices(paths)),
     serve(ENTITY_QUEUE, (runtime: ActorRuntime, peer, news) => replicaState.of(runtime)?.takeHints(peer, news)),
   ],
   start: () => ({ attach: offerToGateways, afterSync: serveKinds }),

@@ -128,8 +128,8 @@ export class GatewayEntities implements GuestEntities {
 
   /** Turns an outage into ActorDied, after which a page opens its watch again. Only an actor's watch fails in an outage. */
   #explainEndOfWatch(error: unknown): unknown {
-    const isPassing = error instanceof DeadlineExceeded || (error instanceof StoreFailed && error.isTransient)
-    if (!isPassing) return this.#explain(error)
+    const isTransient = error instanceof DeadlineExceeded || (error instanceof StoreFailed && error.isTransient)
+    if (!isTransient) return this.#explain(error)
     return new ActorDied(this.#runtime.self, 'it cannot serve the watch for now', { mayHaveRun: false, lost: true })
   }
 

@@ -2,7 +2,7 @@ import type { Member } from '../../patterns/service/member.ts'
 import type { CallScope } from '../../rpc/caller/call-scope.ts'
 import { isAnswer, type Refusal, type Reply } from '../kind/protocol.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
-import { Attempts, purposeOf } from './attempts.ts'
+import { Attempts, refusalKeyOf } from './attempts.ts'
 
 export interface StreamRequest {
   /** Names the request in errors, and among the refusals of replicas. */
@@ -21,7 +21,7 @@ export async function* streamFromReplicas(
   { functionId, key, open, explainOld }: StreamRequest,
   scope: CallScope,
 ): AsyncGenerator<unknown, never> {
-  const attempts = new Attempts(replicas, purposeOf(functionId, scope), key, scope, true)
+  const attempts = new Attempts(replicas, refusalKeyOf(functionId, scope), key, scope, true)
   try {
     for (;;) {
       const replica = await attempts.next()

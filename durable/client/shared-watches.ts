@@ -6,7 +6,7 @@ import type { CallScope } from '../../rpc/caller/call-scope.ts'
 import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
 import { pagePauseMs } from '../routing/retry-policy.ts'
-import { Attempts, forPages } from './attempts.ts'
+import { Attempts, pageRefusalKey } from './attempts.ts'
 import { Feed, type FeedWatcher } from './feed.ts'
 
 export interface SharedWatch {
@@ -29,8 +29,8 @@ export class SharedWatches {
 
   /** Follows a key for the scope's user, if it has one, until the scope is cancelled or no replica will serve it. */
   async follow({ replicas, functionId, key, onValue }: SharedWatch, scope: CallScope): Promise<never> {
-    const purpose = forPages(functionId)
-    const attempts = new Attempts(replicas, purpose, key, scope, true)
+    const refusalKey = pageRefusalKey(functionId)
+    const attempts = new Attempts(replicas, refusalKey, key, scope, true)
     /** The replicas whose code or grants cannot serve this watch. */
     let unable: Set<Member> | undefined
     let failures = 0
@@ -43,7 +43,7 @@ export class SharedWatches {
         failures = 0
         onValue(bytes)
       },
-      hasBetterReplica: (replica) => isBetter(replicas.choose(key, purpose, unable), replica),
+      hasBetterReplica: (replica) => isBetter(replicas.choose(key, refusalKey, unable), replica),
     }
     for (;;) {
       const replica = await attempts.next()

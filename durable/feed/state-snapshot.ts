@@ -13,7 +13,7 @@ export class StateSnapshot {
   readonly #bytes: (readonly [now: Uint8Array, before: Uint8Array])[] = []
 
   constructor(state: unknown) {
-    this.#note(state)
+    this.#track(state)
     // A set iterates over later additions, so no depth overflows the stack.
     for (const object of this.#objects) this.#copy(object)
   }
@@ -31,7 +31,7 @@ export class StateSnapshot {
     )
   }
 
-  #note(value: unknown): void {
+  #track(value: unknown): void {
     if (typeof value === 'object' && value !== null) this.#objects.add(value)
   }
 
@@ -41,14 +41,14 @@ export class StateSnapshot {
     if (bytes !== undefined) return void this.#bytes.push([bytes, Buffer.from(bytes)])
     const parts = partsOf(object)
     this.#others.push([object, parts])
-    for (const part of parts) this.#note(part)
+    for (const part of parts) this.#track(part)
   }
 
   #copyRecord(record: object): void {
     this.#records.push(record)
     for (const [name, value] of Object.entries(record)) {
       this.#fields.push(name, value)
-      this.#note(value)
+      this.#track(value)
     }
     this.#fields.push(null)
   }

@@ -20,7 +20,7 @@ export const MAX_SLOTS = 10_000
 const RUNS_PER_REPLICA = 1_000
 
 /** The checked form of a workflow's `changes`. */
-interface Changes {
+interface CodeChanges {
   readonly added: ReadonlyMap<string, unknown>
   readonly removed: ReadonlySet<string>
   /** By the present name of each renamed operation, the oldest first. */
@@ -41,7 +41,7 @@ const CHANGES = option.nested<WorkflowChanges>({
   renamed: RENAMED,
 })
 
-export interface Definition extends Omit<WorkflowOptions, 'keepMs' | 'changes'>, Changes {
+export interface Definition extends Omit<WorkflowOptions, 'keepMs' | 'changes'>, CodeChanges {
   readonly fn: (flow: Flow, ...args: unknown[]) => unknown
   readonly keepMs: number
   readonly perReplica: number
@@ -128,7 +128,7 @@ export function signalSchemas(kind: Declared, signal: unknown): Schemas | undefi
 }
 
 /** @throws InvalidArgument */
-function changesOf({ added = {}, removed = [], renamed = {} }: WorkflowChanges = {}): Changes {
+function changesOf({ added = {}, removed = [], renamed = {} }: WorkflowChanges = {}): CodeChanges {
   const chains = Object.keys(renamed).map((old) => chainFrom(old, renamed))
   const values = new Map(Object.entries(added))
   const gone = new Set(removed)

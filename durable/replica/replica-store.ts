@@ -39,7 +39,7 @@ export class ReplicaStore {
   readonly #copies: CopyCheck
   readonly #copyChecks: BackgroundTask
   readonly #reviews: BackgroundTask
-  #reviewed: readonly string[] = []
+  #reviewWarnings: readonly string[] = []
   #joined: { readonly group: string; readonly leave: () => void } | undefined
   /** The replica that the copy check asks first. */
   #nextPeer = ''
@@ -85,14 +85,14 @@ export class ReplicaStore {
   }
 
   warnings(): string[] {
-    return [...this.#reviewed, ...this.#health.warnings()]
+    return [...this.#reviewWarnings, ...this.#health.warnings()]
   }
 
   /** Joins the store's group, and looks after the store until the actor is cancelled. */
   start(): void {
     const { scope, discovery } = this.#runtime
     this.#updateGroup()
-    this.#runtime.atEnd(discovery.onEvent(() => this.#followPeers()))
+    this.#runtime.atEnd(discovery.onEvent(() => this.#onMembershipChange()))
     this.#health.start(scope, () => this.#updateGroup())
     this.clock.start(scope, () => this.#updateGroup())
     this.purger.start(scope)
@@ -130,7 +130,7 @@ export class ReplicaStore {
     if (verdict !== 'unknown') this.copyMismatch = verdict === 'shared' ? undefined : verdict
   }
 
-  #followPeers(): void {
+  #onMembershipChange(): void {
     const next = this.#copies.nextPeer()
     const nextPeer = next === undefined ? '' : `${next.peerId} ${next.inc}`
     if (nextPeer !== this.#nextPeer || this.#hasCopyLeft()) void this.#copyChecks.run()
@@ -151,12 +151,12 @@ export class ReplicaStore {
   async #review(): Promise<void> {
     if (this.schema === undefined) return
     // The connection logs its own warnings.
-    const logged = [...this.#reviewed, ...this.schema.connectionWarnings()]
+    const logged = [...this.#reviewWarnings, ...this.schema.connectionWarnings()]
     const ofStore = await reviewStore(this.schema, this.#meshName())
     // A hosted database may hide the views of its sessions.
     const ofVacuum = await this.schema.vacuumWarning?.().catch(() => undefined)
-    this.#reviewed = ofStore.concat(ofVacuum ?? [])
-    for (const warning of this.#reviewed) if (!logged.includes(warning)) areaLog('store').warn(warning)
+    this.#reviewWarnings = ofStore.concat(ofVacuum ?? [])
+    for (const warning of this.#reviewWarnings) if (!logged.includes(warning)) areaLog('store').warn(warning)
     // A hosted database may hide the view of its standbys. `doctor` then says nothing about standbys.
     this.standby = await this.schema.standby?.().catch(() => undefined)
   }

@@ -65,7 +65,7 @@ const LAST_HEARTBEAT_MS = 200
 /** The refusals that count as failed calls, because a repeat would be refused too. */
 const FAILURES: ReadonlySet<Refusal['code']> = new Set(['STORE_FAILED', 'CLOSED', 'NOT_ALLOWED'])
 
-interface Served {
+interface ServedKind {
   readonly stateVersion: number
   readonly counts: KindCounts
   /** The peer ids and stores of the kind's replicas, as one text that shows any change. */
@@ -81,7 +81,7 @@ export class Replica {
   readonly #liveness: Liveness
   readonly #replicaStore: ReplicaStore
   readonly #store: Store
-  readonly #served: ReadonlyMap<string, Served>
+  readonly #served: ReadonlyMap<string, ServedKind>
   readonly #calls: Calls
   readonly #timers: Timers
   readonly #schedulers: readonly Scheduler[]
@@ -132,7 +132,7 @@ export class Replica {
       committed: (write, sentAt, run) => {
         // A hold changes only the revision.
         if (write.rev !== write.base && !isMarked(write.rev)) this.#onCommit(write, sentAt, run)
-        this.#timers.followCommit(write)
+        this.#timers.onCommit(write)
       },
       refused: (write, refusal) => this.#runs?.onRefusal(write, refusal),
       checkTarget: (kind) => this.#requireSameStore(kind),
@@ -196,7 +196,7 @@ export class Replica {
         'MAX_GROUPS',
         `${actor.name} needs a group for its store, but is in ${MAX_GROUPS} already: leave one`,
       )
-    this.#runtime.atEnd(discovery.onEvent(() => this.#followReplicas()))
+    this.#runtime.atEnd(discovery.onEvent(() => this.#onMembershipChange()))
     // The store's group comes first, because a replica without it counts as unfit.
     this.#replicaStore.start()
     discovery.metadata.joinKinds(names)
@@ -355,13 +355,13 @@ export class Replica {
   }
 
   /** Serves `entityTimers`. @throws StoreFailed, or InvalidArgument if the news are malformed */
-  async takeNews(peer: string, news: unknown): Promise<true> {
+  async receiveTimerNotices(peer: string, news: unknown): Promise<true> {
     await untilCancelled(currentScope(), this.#timers.receive(peer, readNews(news)))
     return true
   }
 
   /** Serves `entityChanged`. */
-  takeChanges(paths: readonly string[]): true {
+  receiveChangeNotices(paths: readonly string[]): true {
     for (const path of paths) {
       this.#calls.cache.take(path)
       this.#watches.refresh(path)
@@ -471,7 +471,7 @@ export class Replica {
     else this.#watches.publish(write.path)
   }
 
-  #followReplicas(): void {
+  #onMembershipChange(): void {
     const { discovery, self } = this.#runtime
     for (const [kind, served] of this.#served) {
       const records = discovery.directory.members(groupOfKind(kind))

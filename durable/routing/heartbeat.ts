@@ -43,7 +43,7 @@ export class Heartbeat {
   readonly #runtime: ActorRuntime
   readonly #store: Store
   readonly #task: BackgroundTask
-  readonly #workers: (() => boolean)[] = []
+  readonly #workChecks: (() => boolean)[] = []
   /** Set while the row may exist. */
   #row: { readonly path: string; rev: number } | undefined
   #process: Beat['process'] | undefined
@@ -68,7 +68,7 @@ export class Heartbeat {
 
   /** Once started, the heartbeat continues while `hasWork` returns true. */
   keepWhile(hasWork: () => boolean): void {
-    this.#workers.push(hasWork)
+    this.#workChecks.push(hasWork)
   }
 
   /** Starts the heartbeat, unless it is going. */
@@ -118,7 +118,7 @@ export class Heartbeat {
   }
 
   async #tick(): Promise<number | void> {
-    if (this.#workers.some((hasWork) => hasWork())) this.#neededAt = performance.now()
+    if (this.#workChecks.some((hasWork) => hasWork())) this.#neededAt = performance.now()
     this.#isOn = performance.now() - this.#neededAt < HEARTBEAT_IDLE_MS
     if (!this.#isOn) return await this.#remove()
     try {

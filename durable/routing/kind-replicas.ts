@@ -32,7 +32,7 @@ export class KindReplicas {
   readonly #waiters = new Set<Waiter>()
   readonly #probed = new Set<Member>()
   readonly #silent = new Set<Member>()
-  readonly #isFit = (replica: Member): boolean => !this.#silent.has(replica) && hasStore(replica.record)
+  readonly #isHealthy = (replica: Member): boolean => !this.#silent.has(replica) && hasStore(replica.record)
   #self: Member | undefined
   #timer: NodeJS.Timeout | undefined
   /** A coarse clock that ticks twice in {@link PROBE_MS}, so that calls need not read the real one. */
@@ -59,9 +59,9 @@ export class KindReplicas {
   candidates(functionId: string): readonly Member[] {
     const all = serving(this.router.members.select(), functionId)
     if (all.length === 0) return this.#drainingSelf()
-    if (all.every(this.#isFit)) return all
-    const fit = all.filter(this.#isFit)
-    if (fit.length > 0) return fit
+    if (all.every(this.#isHealthy)) return all
+    const healthy = all.filter(this.#isHealthy)
+    if (healthy.length > 0) return healthy
     const answering = all.filter((replica) => !this.#silent.has(replica))
     return answering.length > 0 ? answering : all
   }
@@ -147,13 +147,13 @@ export class KindReplicas {
    * Why a waiting call should move to another replica, if it should. A draining replica has left its store's group too,
    * but is not among `replicas`, and so keeps its calls.
    */
-  #whyToLeave(replica: Member, replicas: readonly Member[]): string | undefined {
+  #failoverReason(replica: Member, replicas: readonly Member[]): string | undefined {
     if (this.#silent.has(replica))
       return replicas.every((one) => this.#silent.has(one))
         ? undefined
         : `it has not answered for ${REPLICA_SILENCE_MS} ms`
     const lacksStore = !hasStore(replica.record) && replicas.includes(replica)
-    return lacksStore && replicas.some(this.#isFit) ? 'it cannot use its store' : undefined
+    return lacksStore && replicas.some(this.#isHealthy) ? 'it cannot use its store' : undefined
   }
 
   #tick(): void {
@@ -162,7 +162,7 @@ export class KindReplicas {
     for (const waiter of this.#waiters) {
       const { replica, since, reject } = waiter
       if (this.#ticks - since >= 2) this.probe(replica)
-      const why = this.#whyToLeave(replica, replicas)
+      const why = this.#failoverReason(replica, replicas)
       if (why === undefined) continue
       this.#waiters.delete(waiter)
       reject(new ActorDied(replica.portal, why, { lost: true }))

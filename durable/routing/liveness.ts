@@ -37,7 +37,7 @@ const MAX_COUNTED_GAP_MS = 3_000
 const OLD_BEAT_SILENCE_MS = 20_000
 
 /** Another replica's heartbeat, as it was last read. */
-interface Seen {
+interface ObservedBeat {
   readonly rev: number
   readonly beat: Beat
   /** For how long this replica has seen the heartbeat unchanged, or `Infinity` if the writer's process has exited. */
@@ -51,7 +51,7 @@ export class Liveness {
   readonly #runtime: ActorRuntime
   readonly #store: Store
   /** By path. */
-  #seen = new Map<string, Seen>()
+  #seen = new Map<string, ObservedBeat>()
   /** By `performance.now()`. */
   #readAt = -Infinity
   #lastRead: Promise<unknown> | undefined
@@ -136,11 +136,11 @@ export class Liveness {
     const gapMs = Math.min(MAX_COUNTED_GAP_MS, performance.now() - this.#readAt)
     const rows = await this.#listOthers()
     this.#readAt = performance.now()
-    this.#seen = new Map(rows.map((row) => [row.path, see(row, this.#seen.get(row.path), gapMs)]))
+    this.#seen = new Map(rows.map((row) => [row.path, observeBeat(row, this.#seen.get(row.path), gapMs)]))
     await this.#deleteAbandoned()
   }
 
-  #isInDoubt({ beat, silentMs }: Seen): boolean {
+  #isInDoubt({ beat, silentMs }: ObservedBeat): boolean {
     return silentMs >= LATE_MS && silentMs < DRIVER_SILENCE_MS && !this.mesh.hasEnded(beat.replica, beat.root)
   }
 
@@ -167,7 +167,7 @@ export class Liveness {
 }
 
 /** Compares a heartbeat with the read before, which was `gapMs` ago. */
-function see({ rev, state }: StoredRow, before: Seen | undefined, gapMs: number): Seen {
+function observeBeat({ rev, state }: StoredRow, before: ObservedBeat | undefined, gapMs: number): ObservedBeat {
   const beat = decode(state) as Beat
   if (hasExited(beat.process)) return { rev, beat, silentMs: Infinity }
   if (before !== undefined) return { rev, beat, silentMs: rev === before.rev ? before.silentMs + gapMs : 0 }

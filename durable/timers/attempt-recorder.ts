@@ -8,7 +8,7 @@ import type { TimerEntry } from '../store/store.ts'
 import { readTimer, withStatus } from '../store/timer-status.ts'
 import type { Loads } from '../transaction/batches.ts'
 import type { KindCounts } from '../transaction/kind-counts.ts'
-import type { Ending } from './attempt.ts'
+import type { AttemptResult } from './attempt.ts'
 import type { DueQueues } from './due-queues.ts'
 import { FailureLog } from './failure-log.ts'
 import type { Owners } from './owners.ts'
@@ -38,26 +38,26 @@ export class AttemptRecorder {
     this.#context = context
   }
 
-  async record(work: Work, ending: Ending): Promise<void> {
-    switch (ending.type) {
+  async record(work: Work, result: AttemptResult): Promise<void> {
+    switch (result.type) {
       case 'committed':
         return this.#recordSuccess(work)
       case 'gone':
         return await this.#forgetUnlessOverwritten(work)
       case 'replaced':
-        return this.requeue(work, ending.timer)
+        return this.requeue(work, result.timer)
       case 'unable':
-        return await this.handOver(work, ending.failure)
+        return await this.handOver(work, result.failure)
       case 'failed':
-        return await this.#recordFailure(work, ending.claim ?? work.timer, ending.failure, work.passed)
+        return await this.#recordFailure(work, result.claim ?? work.timer, result.failure, work.passed)
       case 'discarded':
-        return await this.#recordDiscarded(work, ending.claim, ending.refusal)
+        return await this.#recordDiscarded(work, result.claim, result.refusal)
       case 'stopped':
         this.#log.stopped(work, this.#context.runtime.scope.reason!)
-        return await this.#takeBack(work, ending.claim)
+        return await this.#releaseClaim(work, result.claim)
       case 'refused':
       case 'skipped':
-        if (ending.claim !== undefined) await this.#takeBack(work, ending.claim)
+        if (result.claim !== undefined) await this.#releaseClaim(work, result.claim)
     }
   }
 
@@ -117,16 +117,16 @@ export class AttemptRecorder {
   }
 
   async #recordDiscarded(work: Work, claim: TimerEntry, { code, message }: Refusal): Promise<void> {
-    const isTakenBack = await this.#swap(work, claim, work.timer)
+    const isReleased = await this.#swap(work, claim, work.timer)
     // The store has made the commit, and only its answer was lost.
-    if (!isTakenBack && code === 'UNAVAILABLE') return
+    if (!isReleased && code === 'UNAVAILABLE') return
     this.#context.countsOf(work.kind).timersRefused += 1
-    if (isTakenBack) this.#log.discarded(work, message)
+    if (isReleased) this.#log.discarded(work, message)
     else this.#log.dropped(work)
   }
 
   /** Removes the claim without counting an attempt, because the function is not at fault. The timer stays in the queue. */
-  async #takeBack(work: Work, claim: TimerEntry): Promise<void> {
+  async #releaseClaim(work: Work, claim: TimerEntry): Promise<void> {
     await this.#swap(work, claim, work.timer)
   }
 

@@ -19,7 +19,7 @@
 // A claim is stored in the timer, and names the replica that runs it. A hold is stored in the key's row, and makes other
 // replicas wait with that key.
 //
-// timer-turns.ts takes these steps while it has the key's lock. attempt-recorder.ts then acts on the ending.
+// timer-turns.ts takes these steps while it has the key's lock. attempt-recorder.ts then acts on the result.
 import { areaLog } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
@@ -56,10 +56,10 @@ type State =
   | { readonly type: 'claimed'; readonly claim: TimerEntry; readonly body: string; readonly sentAt: number }
   | { readonly type: 'running'; readonly claim: TimerEntry; readonly scope: CancelScope }
   | { readonly type: 'committing'; readonly claim: TimerEntry; readonly outcome: Outcome; readonly hasHold: boolean }
-  | Ending
+  | AttemptResult
 
 /** The final states. If a state has a `claim`, the claim may still be in the store. */
-export type Ending =
+export type AttemptResult =
   | { readonly type: 'committed' }
   | { readonly type: 'gone' }
   | { readonly type: 'replaced'; readonly timer: StoredTimer }
@@ -106,10 +106,10 @@ export class Attempt {
   }
 
   /** Ends an attempt before its function runs, because the key's row cannot be used. */
-  abandon(ending: Extract<Ending, { type: 'unable' | 'refused' | 'failed' }>): void {
-    if (this.#isUnclaimed()) this.#state = ending
-    else if (this.#state.type === 'claimed' && ending.type !== 'unable')
-      this.#state = { ...ending, claim: this.#state.claim }
+  abandon(result: Extract<AttemptResult, { type: 'unable' | 'refused' | 'failed' }>): void {
+    if (this.#isUnclaimed()) this.#state = result
+    else if (this.#state.type === 'claimed' && result.type !== 'unable')
+      this.#state = { ...result, claim: this.#state.claim }
   }
 
   /** Records the attempt before it runs, so that it counts even if it kills this process. */
@@ -152,7 +152,7 @@ export class Attempt {
       const outcome = await calls.runFunction(activation, this.#callOf(claim, body), scope)
       this.#state = { type: 'committing', claim, outcome, hasHold }
     } catch (error) {
-      if (this.#state.type === 'running') this.#state = this.#endingOfError(scope, error, claim)
+      if (this.#state.type === 'running') this.#state = this.#resultOfError(scope, error, claim)
     } finally {
       scope.close()
     }
@@ -187,10 +187,10 @@ export class Attempt {
   }
 
   /** Waits for the commit, if there is one. Call it after the turn, so that the key is free meanwhile. */
-  async finish(): Promise<Ending> {
-    const ending = await endingOf(this.#state, this.work)
-    this.#state = ending
-    return ending
+  async finish(): Promise<AttemptResult> {
+    const result = await resultOf(this.#state, this.work)
+    this.#state = result
+    return result
   }
 
   #isUnclaimed(): boolean {
@@ -213,7 +213,7 @@ export class Attempt {
     return { kind: kindOf(this.work), key, path, name, args, callId, lastRun, chain: [], timer }
   }
 
-  #endingOfError(scope: CallScope, error: unknown, claim: TimerEntry): Ending {
+  #resultOfError(scope: CallScope, error: unknown, claim: TimerEntry): AttemptResult {
     const { self, scope: actor } = this.#context.runtime
     // A migration of the arguments has thrown.
     if (!scope.cancelled) return { type: 'failed', failure: thrownFailure(error), claim }
@@ -223,7 +223,7 @@ export class Attempt {
   }
 }
 
-async function endingOf(state: State, work: Work): Promise<Ending> {
+async function resultOf(state: State, work: Work): Promise<AttemptResult> {
   switch (state.type) {
     case 'unread':
     case 'ready':
@@ -233,16 +233,16 @@ async function endingOf(state: State, work: Work): Promise<Ending> {
     case 'running':
       throw new Error('an attempt cannot finish while its function runs')
     case 'committing':
-      return await endingOfCommit(state, work)
+      return await resultOfCommit(state, work)
     default:
       return state
   }
 }
 
-async function endingOfCommit(
+async function resultOfCommit(
   { outcome, claim, hasHold }: Extract<State, { type: 'committing' }>,
   work: Work,
-): Promise<Ending> {
+): Promise<AttemptResult> {
   const { reply, failure, settled, wasAsync } = outcome
   const refusal = settled === undefined ? (reply as Refusal) : await settled
   if (refusal !== undefined && refusal.code !== 'STORE_FAILED' && !needsClaim(work)) return { type: 'refused', refusal }

@@ -19,7 +19,7 @@ export interface KeyQueue {
 /** Due timers of one key or function that were left in the store. */
 export interface Backlog {
   /** A path or a function id. */
-  readonly owner: string
+  readonly queueId: string
   readonly kind: string
   /** No timer of the backlog is due before this time. */
   from: number
@@ -53,8 +53,8 @@ export class DueQueues {
   }
 
   /** Adds a timer to the backlog of a key or function. Returns false if there is no such backlog. */
-  joinBacklog(owner: string, due: number): boolean {
-    const backlog = this.#backlogs.get(owner)
+  joinBacklog(queueId: string, due: number): boolean {
+    const backlog = this.#backlogs.get(queueId)
     if (backlog !== undefined) backlog.from = Math.min(backlog.from, due)
     return backlog !== undefined
   }
@@ -120,17 +120,17 @@ export class DueQueues {
 
   /** Ends the backlogs whose queues have room, and returns them. The caller must read them, or restore them. */
   takeBacklogs(): Backlog[] {
-    const taken = [...this.#backlogs.values()].filter(({ owner, refillAt }) => this.#sizeOf(owner) <= refillAt)
-    for (const { owner } of taken) this.#backlogs.delete(owner)
+    const taken = [...this.#backlogs.values()].filter(({ queueId, refillAt }) => this.#sizeOf(queueId) <= refillAt)
+    for (const { queueId } of taken) this.#backlogs.delete(queueId)
     return taken
   }
 
-  hasBacklog(owner: string): boolean {
-    return this.#backlogs.has(owner)
+  hasBacklog(queueId: string): boolean {
+    return this.#backlogs.has(queueId)
   }
 
   restoreBacklog(backlog: Backlog): void {
-    if (!this.joinBacklog(backlog.owner, backlog.from)) this.#backlogs.set(backlog.owner, backlog)
+    if (!this.joinBacklog(backlog.queueId, backlog.from)) this.#backlogs.set(backlog.queueId, backlog)
   }
 
   #open(work: Work): KeyQueue | undefined {
@@ -149,17 +149,17 @@ export class DueQueues {
     this.#ids.add(work.timer.id)
   }
 
-  #beginBacklog(owner: string, { kind, timer }: Work): void {
-    this.restoreBacklog({ owner, kind, from: timer.due, refillAt: this.#sizeOf(owner) / 2 })
+  #beginBacklog(queueId: string, { kind, timer }: Work): void {
+    this.restoreBacklog({ queueId, kind, from: timer.due, refillAt: this.#sizeOf(queueId) / 2 })
   }
 
-  #checkRoom(owner: string): void {
-    const backlog = this.#backlogs.get(owner)
-    if (backlog !== undefined && this.#sizeOf(owner) <= backlog.refillAt) this.#onRoom()
+  #checkRoom(queueId: string): void {
+    const backlog = this.#backlogs.get(queueId)
+    if (backlog !== undefined && this.#sizeOf(queueId) <= backlog.refillAt) this.#onRoom()
   }
 
   /** The timers of a key, or the keys of a function. */
-  #sizeOf(owner: string): number {
-    return this.#queues.get(owner)?.works.length ?? this.#keysByFunction.get(owner) ?? 0
+  #sizeOf(queueId: string): number {
+    return this.#queues.get(queueId)?.works.length ?? this.#keysByFunction.get(queueId) ?? 0
   }
 }

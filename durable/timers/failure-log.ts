@@ -7,7 +7,7 @@ import type { Kind } from '../kind/kind.ts'
 import type { TimerEntry } from '../store/store.ts'
 import { sourceOf } from '../store/timer-names.ts'
 import { readTimer } from '../store/timer-status.ts'
-import { isSpent } from './retries.ts'
+import { isOutOfAttempts } from './retries.ts'
 import { kindOf, retryOf, type Work } from './work.ts'
 
 const declarations = new WeakMap<object, string>()
@@ -25,7 +25,7 @@ export class FailureLog {
     const line = (next: string): string => `${describeWork(work, place)} ${event}, ${next}: ${lastError}`
     const log = areaLog('store')
     if (type === 'parked') log.error(line("and is parked until 'greenroom entities retry' or 'drop'"))
-    else if (isSpent(work, stored)) log.warn(line(`so ${otherwise} runs instead`))
+    else if (isOutOfAttempts(work, stored)) log.warn(line(`so ${otherwise} runs instead`))
     else log.warn(line(`and is tried again in ${Math.round(delayMs / 100) / 10} s`))
   }
 

@@ -12,12 +12,12 @@ import { isUnchanged } from '../store/timer-swap.ts'
 import type { Loads } from '../transaction/batches.ts'
 import { CLAIM_CHECK_MS } from '../transaction/calls.ts'
 import type { AttemptRecorder } from './attempt-recorder.ts'
-import type { Attempt, Ending } from './attempt.ts'
+import type { Attempt, AttemptResult } from './attempt.ts'
 import type { DueQueues, KeyQueue } from './due-queues.ts'
 import type { Slot } from './limiter.ts'
 import type { Limits } from './limits.ts'
 import type { Owners } from './owners.ts'
-import { findLackedCode, isSpent } from './retries.ts'
+import { findMissingCode, isOutOfAttempts } from './retries.ts'
 import type { TimerTurns } from './timer-turns.ts'
 import { isNewSend, limitOf, retryOf, type Work } from './work.ts'
 
@@ -86,13 +86,13 @@ export class KeyRunner {
     const status = readTimer(work.timer)
     if (status.type === 'running' && (await liveness.keepsAttempt(work.kind, status.claim)))
       return await this.#waitForClaimant(work, status.claim)
-    const lack = findLackedCode(work)
+    const lack = findMissingCode(work)
     if (lack !== undefined) return await recorder.handOver(work, lack)
     if (status.type === 'running') return await recorder.recordAbandonedClaim(work)
-    if (isSpent(work, work.timer)) return await this.#giveUp(work)
+    if (isOutOfAttempts(work, work.timer)) return await this.#giveUp(work)
     if (limitOf(work) !== undefined) return await this.#runWithinLimit(work)
     await this.#context.catchUp(work)
-    await this.#conclude(await this.#runBatch(work))
+    await this.#finishAttempts(await this.#runBatch(work))
   }
 
   /** Runs a timer, or returns as soon as something else should happen first. */
@@ -115,7 +115,7 @@ export class KeyRunner {
     } finally {
       slot.release()
     }
-    await this.#conclude(attempts)
+    await this.#finishAttempts(attempts)
   }
 
   /** If no replica with a share of the limit can take the timer now, it stays in the store for the next sweep. */
@@ -137,7 +137,7 @@ export class KeyRunner {
     const { otherwise } = retryOf(work)
     // The timer's last failure did not park it, because the code at that time allowed more attempts.
     if (otherwise === undefined) return await recorder.park(work)
-    await this.#conclude(await turns.replaceFunction(work, otherwise))
+    await this.#finishAttempts(await turns.replaceFunction(work, otherwise))
   }
 
   async #runBatch(first: Work, slot?: Slot): Promise<Attempt[]> {
@@ -170,35 +170,35 @@ export class KeyRunner {
    * attempt of each send in the batch, so each must have another attempt left.
    */
   #mayShareCommit(work: Work): boolean {
-    if (!isNewSend(work) || !this.#context.turns.isSynchronous(work) || findLackedCode(work) !== undefined) return false
+    if (!isNewSend(work) || !this.#context.turns.isSynchronous(work) || findMissingCode(work) !== undefined) return false
     const { attempts, delayMs } = retryOf(work)
     return attempts > 1 && typeof delayMs !== 'function' && limitOf(work) === undefined
   }
 
-  async #conclude(attempts: readonly Attempt[]): Promise<void> {
-    const endings = await Promise.all(attempts.map(async (attempt) => await attempt.finish()))
-    await this.#recordAll(attempts, endings)
-    this.#resizeBatch(endings)
-    await this.#pauseIfRefused(endings)
+  async #finishAttempts(attempts: readonly Attempt[]): Promise<void> {
+    const results = await Promise.all(attempts.map(async (attempt) => await attempt.finish()))
+    await this.#recordAll(attempts, results)
+    this.#resizeBatch(results)
+    await this.#pauseIfRefused(results)
   }
 
-  async #recordAll(attempts: readonly Attempt[], endings: readonly Ending[]): Promise<void> {
+  async #recordAll(attempts: readonly Attempt[], results: readonly AttemptResult[]): Promise<void> {
     const { recorder } = this.#context
     // Even after a failure, the runner must not read its queue until all records have settled.
     const records = await Promise.allSettled(
-      attempts.map(async ({ work }, at) => await recorder.record(work, endings[at]!)),
+      attempts.map(async ({ work }, at) => await recorder.record(work, results[at]!)),
     )
     for (const record of records) if (record.status === 'rejected') throw record.reason
   }
 
-  #resizeBatch(endings: readonly Ending[]): void {
-    const begun = Math.max(1, endings.filter(({ type }) => type !== 'skipped').length)
-    this.#batchSize = begun < endings.length ? begun : Math.min(MAX_SEND_BATCH, BATCH_GROWTH * begun)
+  #resizeBatch(results: readonly AttemptResult[]): void {
+    const begun = Math.max(1, results.filter(({ type }) => type !== 'skipped').length)
+    this.#batchSize = begun < results.length ? begun : Math.min(MAX_SEND_BATCH, BATCH_GROWTH * begun)
   }
 
   /** Backs off after the store's refusal: briefly for a stale row, and otherwise for the interval of a poll. */
-  async #pauseIfRefused(endings: readonly Ending[]): Promise<void> {
-    const refused = endings.find((ending) => 'refusal' in ending)
+  async #pauseIfRefused(results: readonly AttemptResult[]): Promise<void> {
+    const refused = results.find((result) => 'refusal' in result)
     if (refused === undefined) {
       this.#refusals = 0
       return

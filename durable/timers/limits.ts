@@ -61,7 +61,7 @@ export class Limits {
     if (known !== undefined && performance.now() - known.at < SHARE_MS) return known
     const kind = kindOf(work)
     const limit = kind.limitOf(work.functionName) ?? { atOnce: Infinity, perMinute: Infinity }
-    const division = divide(limit, this.#sharers(kind, retryOf(work).timeoutMs), this.#runtime.self.id)
+    const division = divide(limit, this.#sharingReplicas(kind, retryOf(work).timeoutMs), this.#runtime.self.id)
     this.#divisions.set(id, division)
     return division
   }
@@ -70,7 +70,7 @@ export class Limits {
    * The peer ids of all replicas that may be running the function, the oldest first. Draining and silent replicas are
    * among them.
    */
-  #sharers({ name }: Kind, timeoutMs: number): string[] {
+  #sharingReplicas({ name }: Kind, timeoutMs: number): string[] {
     const { discovery, self } = this.#runtime
     const lacksStore = (record: ActorRecord): boolean =>
       record.peerId !== self.id && record.meta.groups?.includes(groupOfKind(name)) === true && !hasStore(record)

@@ -32,7 +32,7 @@ export class Owners {
   readonly #servedKinds: () => string[]
   readonly #outboxes = new WeakMap<Member, TimerOutbox>()
   /** By kind, the last poll that its poller has announced. */
-  readonly #heard = new Map<string, { readonly poller: Member; readonly at: number }>()
+  readonly #lastPolls = new Map<string, { readonly poller: Member; readonly at: number }>()
 
   constructor(runtime: ActorRuntime, directory: ReplicaDirectory, servedKinds: () => string[]) {
     this.#runtime = runtime
@@ -69,7 +69,7 @@ export class Owners {
 
   recordPoll(kind: string, peer: string): void {
     const poller = this.#pollerOf(kind)
-    if (poller?.record.peerId === peer) this.#heard.set(kind, { poller, at: performance.now() })
+    if (poller?.record.peerId === peer) this.#lastPolls.set(kind, { poller, at: performance.now() })
   }
 
   isOwn({ path }: Pick<FoundTimer, 'path'>): boolean {
@@ -119,7 +119,7 @@ export class Owners {
   }
 
   #isPolledElsewhere(kind: string): boolean {
-    const heard = this.#heard.get(kind)
+    const heard = this.#lastPolls.get(kind)
     if (heard === undefined || heard.poller !== this.#pollerOf(kind)) return false
     const silentMs = performance.now() - heard.at
     if (silentMs > POLLER_SILENCE_MS / 2) this.#directory.replicasOf(kind).probe(heard.poller)

@@ -19,9 +19,9 @@ export interface Failure {
    * - `ERROR`: the function has thrown or timed out.
    * - `REFUSED`: the store has not taken its changes.
    * - `INTERRUPTED`: the replica ended or fell silent during the attempt.
-   * - `LACKED_CODE`: no replica has the function, or a migration. It uses no attempt.
+   * - `MISSING_CODE`: no replica has the function, or a migration. It uses no attempt.
    */
-  readonly code: 'ERROR' | 'REFUSED' | 'INTERRUPTED' | 'LACKED_CODE'
+  readonly code: 'ERROR' | 'REFUSED' | 'INTERRUPTED' | 'MISSING_CODE'
   readonly text: string
   /** What the function has thrown, if anything. */
   readonly thrown?: { readonly error: unknown }
@@ -61,17 +61,17 @@ export function crashFailure(replica: string, { why }: Cancelled): Failure {
 }
 
 /** Why this replica's code cannot run a timer, as far as that shows without its key's row. */
-export function findLackedCode(work: Work): Failure | undefined {
+export function findMissingCode(work: Work): Failure | undefined {
   const { functions, migrations } = kindOf(work)
   const { kind, functionName, version } = work
-  if (!functions.has(functionName)) return { code: 'LACKED_CODE', text: lackedFunctionText(kind, functionName) }
+  if (!functions.has(functionName)) return { code: 'MISSING_CODE', text: lackedFunctionText(kind, functionName) }
   if (version <= migrations.length) return undefined
-  return { code: 'LACKED_CODE', text: lackedArgumentsText(functionName, version, migrations.length) }
+  return { code: 'MISSING_CODE', text: lackedArgumentsText(functionName, version, migrations.length) }
 }
 
 /** @param version the row's version */
-export function lackedMigration({ migrations }: Kind, path: string, version: number): Failure {
-  return { code: 'LACKED_CODE', text: lackedMigrationText(path, version, migrations.length) }
+export function missingMigration({ migrations }: Kind, path: string, version: number): Failure {
+  return { code: 'MISSING_CODE', text: lackedMigrationText(path, version, migrations.length) }
 }
 
 /** The failures that count against `attempts`. Waiting for the right code must not use them up. */
@@ -80,22 +80,22 @@ export function failuresOf(timer: TimerEntry): number {
 }
 
 /** Whether a timer's function gets no further attempt. */
-export function isSpent(work: Work, timer: TimerEntry): boolean {
+export function isOutOfAttempts(work: Work, timer: TimerEntry): boolean {
   return readTimer(timer).type === 'givenUp' || failuresOf(timer) >= retryOf(work).attempts
 }
 
 /** The timer as it is stored after a failure. After the last attempt it is parked, or due at once for its `otherwise`. */
 export function afterFailure(work: Work, timer: TimerEntry, failure: Failure, now: number): TimerEntry {
   // While the code is lacking, `attempts` only makes the delay grow.
-  const attempts = (failure.code === 'LACKED_CODE' ? timer.attempts : failuresOf(timer)) + 1
+  const attempts = (failure.code === 'MISSING_CODE' ? timer.attempts : failuresOf(timer)) + 1
   const lastError = storedText(failure)
   const next = (type: 'due' | 'lacksCode' | 'givenUp', delayMs: number): TimerEntry =>
     withStatus({ ...timer, attempts }, { type, at: now + delayMs, lastError })
-  if (failure.code === 'LACKED_CODE') return next('lacksCode', defaultDelayMs(attempts))
+  if (failure.code === 'MISSING_CODE') return next('lacksCode', defaultDelayMs(attempts))
 
   const retry = retryOf(work)
   // After the last attempt, only the change to the function `otherwise` can have failed.
-  if (isSpent(work, timer) && retry.otherwise !== undefined) return next('givenUp', defaultDelayMs(attempts))
+  if (isOutOfAttempts(work, timer) && retry.otherwise !== undefined) return next('givenUp', defaultDelayMs(attempts))
   const wasLast = attempts >= retry.attempts
   const delayMs = wasLast ? false : delayAfter(work, failure, attempts)
   if (delayMs !== false) return next('due', delayMs)
@@ -105,7 +105,7 @@ export function afterFailure(work: Work, timer: TimerEntry, failure: Failure, no
 
 function storedText({ code, text }: Failure): string {
   const shown = withoutHiddenValues(text).replaceAll('\0', '')
-  return (code === 'LACKED_CODE' ? shown : countedFailureText(shown)).slice(0, MAX_ERROR_LENGTH).toWellFormed()
+  return (code === 'MISSING_CODE' ? shown : countedFailureText(shown)).slice(0, MAX_ERROR_LENGTH).toWellFormed()
 }
 
 function delayAfter(work: Work, { thrown, text }: Failure, failures: number): number | false {

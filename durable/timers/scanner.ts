@@ -128,13 +128,13 @@ export class Scanner {
     const { owners, queues, found } = this.#options
     let unread = queues.takeBacklogs()
     const kinds = owners.activeKinds().filter((kind) => unread.some((backlog) => backlog.kind === kind))
-    const paths = new Set(unread.map(({ owner }) => owner))
+    const paths = new Set(unread.map(({ queueId }) => queueId))
     let from = unread.reduce((earliest, backlog) => Math.min(earliest, backlog.from), Infinity)
     try {
       for await (const page of this.#pages(kinds, from, Math.floor(wallTime()))) {
         await found(page.filter((timer) => paths.has(timer.path) || owners.isOwn(timer)))
         from = page.at(-1)!.due
-        if (unread.every(({ owner }) => queues.hasBacklog(owner))) return
+        if (unread.every(({ queueId }) => queues.hasBacklog(queueId))) return
       }
       unread = []
     } finally {

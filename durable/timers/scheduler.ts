@@ -32,7 +32,7 @@ interface SchedulerContext {
 }
 
 /** One write of a schedule's row. */
-interface Step {
+interface Update {
   readonly progress: Progress
   readonly send?: StoredTimer
   readonly isSkipped?: boolean
@@ -97,14 +97,14 @@ export class Scheduler {
     const now = Math.floor(wallTime())
     const rule = this.#ruleAt(now)
     const own = progressUnder(rule, stored, now)
-    const step = own.next <= now ? await this.#stepAt(context.store, rule, own, now) : { progress: own }
+    const update = own.next <= now ? await this.#updateAt(context.store, rule, own, now) : { progress: own }
     // During a deploy, two rules would otherwise overwrite each other without end.
     const isOtherRule = this.#progress !== undefined && stored?.rule !== rule.text
-    const needsWrite = step.progress !== own || (own !== stored && !isOtherRule)
-    if (needsWrite && !(await this.#write(context, row!.rev, step))) return false
+    const needsWrite = update.progress !== own || (own !== stored && !isOtherRule)
+    if (needsWrite && !(await this.#write(context, row!.rev, update))) return false
     if (stored !== undefined && ranByWrongClock(stored, now)) this.#warnOfClock(stored)
-    if (step.progress !== own) this.#reportOverlaps(step)
-    this.#progress = step.progress
+    if (update.progress !== own) this.#reportOverlaps(update)
+    this.#progress = update.progress
     return true
   }
 
@@ -115,7 +115,7 @@ export class Scheduler {
   }
 
   /** Moves the schedule past `now`. All missed times together get at most one send. */
-  async #stepAt(store: Store, rule: Rule, before: Progress, now: number): Promise<Step> {
+  async #updateAt(store: Store, rule: Rule, before: Progress, now: number): Promise<Update> {
     const { name, overlap } = this.#schedule
     const isOverlap =
       (await isUnfinished(store, before)) ||
@@ -133,7 +133,7 @@ export class Scheduler {
     return { path: this.#target, name: scheduledName(id, time), id, due, attempts: 0, error: '', body }
   }
 
-  async #write({ store, timers }: SchedulerContext, base: number, { progress, send }: Step): Promise<boolean> {
+  async #write({ store, timers }: SchedulerContext, base: number, { progress, send }: Update): Promise<boolean> {
     const row = { path: this.#path, base, rev: newRevision(), version: 0, state: toBytes(pack(progress, 'state')) }
     const setTimers = send === undefined ? [] : [send]
     const applied = await store.commit([{ ...row, receipts: [], clearsTimers: false, deleteTimers: [], setTimers }])
@@ -142,7 +142,7 @@ export class Scheduler {
     return true
   }
 
-  #reportOverlaps({ progress: { overlaps = 0 }, isSkipped }: Step): void {
+  #reportOverlaps({ progress: { overlaps = 0 }, isSkipped }: Update): void {
     if (isSkipped === true) {
       this.#skipped += 1
       areaLog('store').info(

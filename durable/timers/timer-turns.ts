@@ -7,7 +7,7 @@ import { rowOf } from '../transaction/cache.ts'
 import { refuseNewerRow } from '../transaction/calls.ts'
 import { stateOf } from '../transaction/transaction.ts'
 import { Attempt, type AttemptContext } from './attempt.ts'
-import { lackedMigration, thrownFailure } from './retries.ts'
+import { missingMigration, thrownFailure } from './retries.ts'
 import { isNewSend, kindOf, needsClaim, retryOf, type Work } from './work.ts'
 
 /** Sends that share a commit block the event loop for about this long. The rest waits for the next commit. @limit Internal */
@@ -18,7 +18,7 @@ const SLOW_FUNCTION_MS = 500
 const HOLD_MARGIN_MS = 120_000
 
 /** The attempts that have a key's lock. */
-interface Turn {
+interface TimerTurn {
   readonly activation: Activation
   readonly attempts: readonly Attempt[]
 }
@@ -27,14 +27,14 @@ interface Turn {
 export class TimerTurns {
   readonly #context: AttemptContext
   /** By path. */
-  readonly #turns = new Map<string, Turn>()
+  readonly #turns = new Map<string, TimerTurn>()
   readonly #slowFunctions = new WeakSet<object>()
 
   constructor(context: AttemptContext) {
     this.#context = context
   }
 
-  get isAtWork(): boolean {
+  get hasAttempts(): boolean {
     return this.#turns.size > 0
   }
 
@@ -103,7 +103,7 @@ export class TimerTurns {
   }
 
   /** Makes other replicas wait with this key until the claim ends. If the store refuses that, no function runs. */
-  async #hold({ activation, attempts }: Turn): Promise<void> {
+  async #hold({ activation, attempts }: TimerTurn): Promise<void> {
     const { calls, receiptTime } = this.#context
     const first = attempts.find(({ state }) => state === 'claimed')
     if (first === undefined) return
@@ -115,13 +115,13 @@ export class TimerTurns {
   }
 
   /** Runs one timer with no claim and no hold, so that its commit is its only write. */
-  async #runUnclaimed({ activation, attempts }: Turn): Promise<void> {
+  async #runUnclaimed({ activation, attempts }: TimerTurn): Promise<void> {
     await attempts[0]!.runUnclaimed(activation)
     // The timer may be gone. The store's refusal must then not hit a call that has shared the commit.
     await activation.settled
   }
 
-  async #runClaimed({ activation, attempts }: Turn, hasHold: boolean, onBegin?: () => void): Promise<void> {
+  async #runClaimed({ activation, attempts }: TimerTurn, hasHold: boolean, onBegin?: () => void): Promise<void> {
     const began = performance.now()
     for (const attempt of attempts.filter(({ state }) => state === 'claimed')) {
       if (this.#context.runtime.scope.cancelled) return
@@ -133,7 +133,7 @@ export class TimerTurns {
     }
   }
 
-  async #takeTurn(works: readonly Work[], use: (turn: Turn) => Promise<void>): Promise<Attempt[]> {
+  async #takeTurn(works: readonly Work[], use: (turn: TimerTurn) => Promise<void>): Promise<Attempt[]> {
     const { calls, runtime } = this.#context
     const { path } = works[0]!.timer
     const attempts = works.map((work) => new Attempt(this.#context, work))
@@ -152,7 +152,7 @@ export class TimerTurns {
   }
 
   /** Gives the key a durable row, and the attempts their bodies. If it returns false, it has ended the first attempt. */
-  async #prepare({ activation, attempts }: Turn): Promise<boolean> {
+  async #prepare({ activation, attempts }: TimerTurn): Promise<boolean> {
     const first = attempts[0]!
     try {
       await activation.settled
@@ -189,7 +189,7 @@ export class TimerTurns {
     const kind = kindOf(attempt.work)
     const { version } = activation.row!
     if (refuseNewerRow(activation, kind) === undefined) return true
-    attempt.abandon({ type: 'unable', failure: lackedMigration(kind, activation.path, version) })
+    attempt.abandon({ type: 'unable', failure: missingMigration(kind, activation.path, version) })
     return false
   }
 

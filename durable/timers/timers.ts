@@ -80,7 +80,7 @@ export class Timers {
     this.#runtime = runtime
     this.#loads = loads
     this.#upcoming = new Upcoming(scope, (work) => this.#enqueue(work))
-    this.#scanner = new Scanner({ scope, store, owners, queues, found: async (timers) => await this.#takeAll(timers) })
+    this.#scanner = new Scanner({ scope, store, owners, queues, found: async (timers) => await this.#routeAll(timers) })
     this.#context = {
       runtime,
       queues,
@@ -101,13 +101,13 @@ export class Timers {
     const { scope, self } = this.#runtime
     localReplicas.set(self.id, async (peer, news) => await scope.run(async () => await this.receive(peer, news)))
     scope.onCancel(() => localReplicas.delete(self.id))
-    this.#liveness.heartbeat.keepWhile(() => this.#context.turns.isAtWork)
+    this.#liveness.heartbeat.keepWhile(() => this.#context.turns.hasAttempts)
     this.#scanner.start()
     this.#watchAttempts()
   }
 
   /** Takes the timers of a commit, so that they need not wait for a poll. */
-  followCommit({ path, deleteTimers, setTimers }: StoreWrite): void {
+  onCommit({ path, deleteTimers, setTimers }: StoreWrite): void {
     for (const name of deleteTimers) this.#upcoming.delete(path, name)
     for (const timer of setTimers) {
       this.#upcoming.delete(timer.path, timer.name)
@@ -118,7 +118,7 @@ export class Timers {
   /** Takes a timer that was just stored. */
   offer(timer: FoundTimer): void {
     // After a failure, a later poll finds the timer again.
-    this.#take(timer)?.catch((error: unknown) => this.#context.retryLog.note('reading a timer', error))
+    this.#route(timer)?.catch((error: unknown) => this.#context.retryLog.note('reading a timer', error))
   }
 
   /** Serves `entityTimers`. The timers are checked against the store, so a peer cannot make one up. @throws StoreFailed */
@@ -126,7 +126,7 @@ export class Timers {
     if (!this.owners.isActive(kind)) return
     if (hasPolled) this.owners.recordPoll(kind, peer)
     if (hasMissed) this.#scanner.findMissed()
-    await this.#takeAll(timers.filter(({ path }) => path.startsWith(`${kind}/`)))
+    await this.#routeAll(timers.filter(({ path }) => path.startsWith(`${kind}/`)))
   }
 
   async loadLimits(): Promise<Limits> {
@@ -174,19 +174,19 @@ export class Timers {
     task.runAfter(ENTITY_POLL_MS)
   }
 
-  async #takeAll(timers: readonly FoundTimer[]): Promise<void> {
-    await Promise.all(timers.flatMap((timer) => this.#take(timer) ?? []))
+  async #routeAll(timers: readonly FoundTimer[]): Promise<void> {
+    await Promise.all(timers.flatMap((timer) => this.#route(timer) ?? []))
   }
 
   /** Passes a timer to its owner, or schedules it here. Returns a promise if it must be read first. */
-  #take(timer: FoundTimer): Promise<void> | undefined {
+  #route(timer: FoundTimer): Promise<void> | undefined {
     if (!isNear(timer) || this.#queues.has(timer) || this.#upcoming.has(timer)) return undefined
     const route = this.owners.routeAndNotify(timer, timer.passed ?? [])
     if (route.type !== 'here' || this.#leaveInStore(timer)) return undefined
     const { passed } = route
     const work = timer.body === undefined ? this.#fromNotice(timer, passed) : workOf(timer as StoredTimer, passed)
     if (work === undefined) return this.#read(timer, passed)
-    this.#hold(work)
+    this.#schedule(work)
     return undefined
   }
 
@@ -211,10 +211,10 @@ export class Timers {
 
   async #read(timer: FoundTimer, passed: readonly string[]): Promise<void> {
     const stored = await this.#loads.loadTimer(timer)
-    if (stored?.id === timer.id && isNear(stored)) this.#hold(workOf(stored, passed))
+    if (stored?.id === timer.id && isNear(stored)) this.#schedule(workOf(stored, passed))
   }
 
-  #hold(work: Work): void {
+  #schedule(work: Work): void {
     // An owner of release 0.3.0 that lacks the code postpones the timer whenever it is due. This replica must be first.
     const runsEarly = readTimer(work.timer).type === 'lacksCode' && this.owners.hasOldOwner(work.timer)
     if (work.timer.due > (runsEarly ? wallTime() + 1.5 * ENTITY_POLL_MS : wallTime())) this.#upcoming.add(work)

@@ -26,14 +26,14 @@ export class Upcoming {
   }
 
   has({ path, name, id, due }: FoundTimer): boolean {
-    const held = this.#works.get(slotOf(path, name))?.timer
+    const held = this.#works.get(mapKeyOf(path, name))?.timer
     return held?.id === id && held.due === due
   }
 
   add(work: Work): void {
     const { path, name, due } = work.timer
     this.delete(path, name)
-    this.#works.set(slotOf(path, name), work)
+    this.#works.set(mapKeyOf(path, name), work)
     const index = this.#indexOf(due)
     if (this.#groups[index]?.due !== due) this.#groups.splice(index, 0, { due, works: new Set() })
     this.#groups[index]!.works.add(work)
@@ -41,9 +41,9 @@ export class Upcoming {
   }
 
   delete(path: string, name: string): void {
-    const work = this.#works.get(slotOf(path, name))
+    const work = this.#works.get(mapKeyOf(path, name))
     if (work === undefined) return
-    this.#works.delete(slotOf(path, name))
+    this.#works.delete(mapKeyOf(path, name))
     const index = this.#indexOf(work.timer.due)
     const { works } = this.#groups[index]!
     works.delete(work)
@@ -54,7 +54,7 @@ export class Upcoming {
   #releaseDue(): void {
     const groups = this.#groups.splice(0, this.#indexOf(Math.floor(wallTime()) + 1))
     const due = groups.flatMap(({ works }) => [...works])
-    for (const { timer } of due) this.#works.delete(slotOf(timer.path, timer.name))
+    for (const { timer } of due) this.#works.delete(mapKeyOf(timer.path, timer.name))
     this.#setAlarm()
     for (const work of due) this.#onDue(work)
   }
@@ -75,6 +75,6 @@ export class Upcoming {
   }
 }
 
-function slotOf(path: string, name: string): string {
+function mapKeyOf(path: string, name: string): string {
   return `${path}\0${name}`
 }

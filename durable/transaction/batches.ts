@@ -19,7 +19,7 @@ const MAX_BATCH_KEYS = 256
 /** A commit takes no further key once it has passed this size. @limit Internal */
 const MAX_BATCH_BYTES = 16 * 1024 * 1024
 /** A commit runs beside another only if it has this many keys. */
-const SECOND_LANE_KEYS = 8
+const PARALLEL_COMMIT_KEYS = 8
 /** Calls that wait for one key in one replica. @limit Entities */
 const MAX_KEY_QUEUE = 100_000
 
@@ -32,12 +32,12 @@ export class Activation {
   /** Dropped when the store refuses a write. */
   row: Row | undefined
   /** The changes that wait for the next commit. */
-  pending: Pending | undefined
+  pending: PendingWrite | undefined
   /** Settles when all changes so far are durable or refused. */
   settled: Promise<Refusal | undefined> | undefined
   turn: Turn | undefined
   /** The calls and commits that use this activation. At 0, its row moves to the idle cache. */
-  users = 0
+  refCount = 0
 
   constructor(path: string, row: Row | undefined) {
     this.path = path
@@ -50,7 +50,7 @@ function tooManyCalls(): Error {
 }
 
 /** The changes of consecutive calls to one key, which commit together. */
-class Pending {
+class PendingWrite {
   readonly outcome = Promise.withResolvers<Refusal | undefined>()
   readonly receipts: StoredReceipt[] = []
   readonly sends: StoredTimer[] = []
@@ -116,7 +116,7 @@ export interface CommitListener {
 
 interface BatchEntry {
   readonly activation: Activation
-  readonly pending: Pending
+  readonly pending: PendingWrite
   readonly write: StoreWrite
 }
 
@@ -133,7 +133,7 @@ export class Commits {
   readonly #idle = new Condition()
   readonly #scope = batchScope()
   /** The number of loops that send requests: 0, 1 or 2. */
-  #lanes = 0
+  #flushLoops = 0
 
   constructor(store: Store, listener: CommitListener) {
     this.#store = store
@@ -148,8 +148,8 @@ export class Commits {
     records?: readonly StoredTimer[],
   ): Promise<Refusal | undefined> {
     // Until the store has answered, the row must not reach the cache.
-    if (activation.pending === undefined) activation.users += 1
-    activation.pending ??= new Pending()
+    if (activation.pending === undefined) activation.refCount += 1
+    activation.pending ??= new PendingWrite()
     const { pending } = activation
     if (changes !== undefined) {
       activation.row!.state = changes.state
@@ -159,32 +159,32 @@ export class Commits {
     pending.receipts.push(...receipts)
     if (records !== undefined) pending.sends.push(...records)
     if (!this.#writing.has(activation)) this.#dirty.add(activation)
-    if (this.#needsLane()) void this.#scope.runInStartContext(() => this.#run())
+    if (this.#needsFlushLoop()) void this.#scope.runInStartContext(() => this.#run())
     activation.settled = pending.outcome.promise
     return activation.settled
   }
 
   async idle(): Promise<void> {
-    await this.#idle.until(() => this.#lanes === 0)
+    await this.#idle.until(() => this.#flushLoops === 0)
   }
 
   /**
    * Whether another loop should begin. A second request is worth its cost only for several keys, and if the store runs
    * both at once.
    */
-  #needsLane(): boolean {
-    if (this.#lanes === 0) return true
-    return this.#lanes === 1 && this.#dirty.size >= SECOND_LANE_KEYS && this.#store.hasSingleWriter !== true
+  #needsFlushLoop(): boolean {
+    if (this.#flushLoops === 0) return true
+    return this.#flushLoops === 1 && this.#dirty.size >= PARALLEL_COMMIT_KEYS && this.#store.hasSingleWriter !== true
   }
 
   async #run(): Promise<void> {
-    this.#lanes += 1
+    this.#flushLoops += 1
     // Each wait lets in the calls that have arrived meanwhile.
     for (await nextTurn(); this.#dirty.size > 0; await nextTurn()) {
-      if (this.#writing.size > 0 && this.#dirty.size < SECOND_LANE_KEYS) break
+      if (this.#writing.size > 0 && this.#dirty.size < PARALLEL_COMMIT_KEYS) break
       await this.#commit(this.#take())
     }
-    this.#lanes -= 1
+    this.#flushLoops -= 1
     this.#idle.notify()
   }
 
@@ -225,7 +225,7 @@ export class Commits {
   #take(): BatchEntry[] {
     const batch = []
     // Half of the keys stay for the other loop. If all callers waited for one request, this process would be idle.
-    const leavesHalf = this.#lanes === 2 && this.#writing.size === 0 && this.#dirty.size >= 2 * SECOND_LANE_KEYS
+    const leavesHalf = this.#flushLoops === 2 && this.#writing.size === 0 && this.#dirty.size >= 2 * PARALLEL_COMMIT_KEYS
     const maxKeys = Math.min(MAX_BATCH_KEYS, leavesHalf ? Math.ceil(this.#dirty.size / 2) : Infinity)
     let bytes = 0
     for (const activation of this.#dirty) {
@@ -243,7 +243,7 @@ export class Commits {
     return batch
   }
 
-  #settle(activation: Activation, { outcome }: Pending, refusal: Refusal | undefined): void {
+  #settle(activation: Activation, { outcome }: PendingWrite, refusal: Refusal | undefined): void {
     if (activation.settled === outcome.promise) activation.settled = undefined
     outcome.resolve(refusal)
     this.#listener.release(activation)

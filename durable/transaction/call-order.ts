@@ -25,7 +25,7 @@ export function recordToken(row: Row, { token, after }: Order): void {
  * Whether a call may run without asking the store, because its predecessor was just applied to the row. If the call's
  * `isNew` is wrong, the store refuses its write.
  */
-export function followsAtOnce({ row, pending }: Activation, { order, idReceipt }: Call): boolean {
+export function followsKnownToken({ row, pending }: Activation, { order, idReceipt }: Call): boolean {
   if (order?.isNew !== true || order.after === undefined || order.closes.length > 0 || row === undefined) return false
   // The store does not compare the receipts of one write with each other.
   if (pending?.hasReceipt(order.token) === true || pending?.hasReceipt(idReceipt!.id) === true) return false

@@ -10,7 +10,7 @@ import type { Store, StoredRow, StoreResult } from '../store/store.ts'
 import { readTimer, type TimerClaim } from '../store/timer-status.ts'
 import { Activation, type CommitListener, Commits, Loads, STALE, storeRefusal } from './batches.ts'
 import { IdleCache, type Row, rowOf } from './cache.ts'
-import { followsAtOnce, lookUpOrder, recordToken } from './call-order.ts'
+import { followsKnownToken, lookUpOrder, recordToken } from './call-order.ts'
 import type { Call } from './call.ts'
 import { FunctionRun } from './function-run.ts'
 import { receiptsToWrite, replyFromReceipts } from './receipts.ts'
@@ -76,7 +76,7 @@ export class Calls {
   async serve(call: Call, mayGuess = true): Promise<Reply> {
     const scope = currentScope()
     const activation = this.#activate(call.path)
-    const isGuess = mayGuess && activation.row === undefined && activation.users === 1 && isLikelyNew(call)
+    const isGuess = mayGuess && activation.row === undefined && activation.refCount === 1 && isLikelyNew(call)
     try {
       const waiting = call.chain.length === 0 ? activation.lock.acquire(scope) : this.#acquireNested(activation, call)
       if (waiting !== undefined) await waiting
@@ -159,7 +159,7 @@ export class Calls {
   /** Runs a call that holds its key's lock, and queues its commit. */
   async #takeTurn(activation: Activation, given: Call, scope: CancelScope): Promise<Outcome> {
     const isSynchronous = this.synchronous.has(given.kind.functions.get(given.name))
-    const looksUp = needsLookUp(given) && !(isSynchronous && followsAtOnce(activation, given))
+    const looksUp = needsLookUp(given) && !(isSynchronous && followsKnownToken(activation, given))
     // A look-up must see the writes of earlier calls. An async function can act on the world, which no refusal undoes.
     if (activation.settled !== undefined && (looksUp || !isSynchronous)) await untilCancelled(scope, activation.settled)
 
@@ -214,7 +214,7 @@ export class Calls {
     const records = result && (changes !== undefined || wasAsync) ? call.records?.toWrite(result) : undefined
     const settled = this.commits.add(activation, changes, receiptsToWrite(call, result), records)
     if (call.order !== undefined && result !== undefined) recordToken(row, call.order)
-    const isOther = records !== undefined && call.records!.isPlaceTaken
+    const isOther = records !== undefined && call.records!.differsFromEarlierAttempt
     return { reply: isOther ? asOtherCall(reply!) : reply, failure, settled, wasAsync }
   }
 
@@ -262,13 +262,13 @@ export class Calls {
       activation = new Activation(path, this.cache.take(path))
       this.active.set(path, activation)
     }
-    activation.users += 1
+    activation.refCount += 1
     return activation
   }
 
   #release(activation: Activation): void {
-    activation.users -= 1
-    if (activation.users > 0) return
+    activation.refCount -= 1
+    if (activation.refCount > 0) return
     this.active.delete(activation.path)
     if (activation.row !== undefined) this.cache.put(activation.path, activation.row)
   }

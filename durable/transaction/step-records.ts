@@ -18,7 +18,7 @@ const RECORD_MARGIN_BYTES = 16
 export class StepRecords {
   readonly names: readonly [result: string, mark: string]
   /** Whether an earlier attempt of the step has made a different nth call of this function and key. {@link load} sets it. */
-  isPlaceTaken = false
+  differsFromEarlierAttempt = false
   readonly #runPath: string
   readonly #runId: string
   #hasRun = false
@@ -40,7 +40,7 @@ export class StepRecords {
     ])
     const run = state && (decode(state) as { greenroomRun?: unknown; id?: unknown } | undefined)
     this.#hasRun = run?.greenroomRun !== undefined && run.id === this.#runId
-    this.isPlaceTaken = mark.timer !== undefined
+    this.differsFromEarlierAttempt = mark.timer !== undefined
     return timer && (unpackCall(fromBytes(timer.body)).args[0] as Uint8Array)
   }
 

@@ -52,7 +52,7 @@ export class Turn extends CancelScope {
   /** The function id of each nested call that has only returned the result of an earlier run. */
   readonly skipped: string[] = []
   /** How often the function has made each nested call, by the call's hash. */
-  #made: Map<string, number> | undefined
+  #nestedCallCounts: Map<string, number> | undefined
 
   constructor(parent: CancelScope, of: TurnCall, isDurable: Promise<void> | undefined) {
     super(parent)
@@ -83,9 +83,9 @@ export class Turn extends CancelScope {
     const values = args.map((arg) => (isPortal(arg) ? null : arg))
     const text = withoutSources(() => pack([of.path, of.name, of.callId, path, name, values], 'args'))
     const hash = createHash('sha256').update(text, 'latin1').digest('base64url').slice(0, 27)
-    this.#made ??= new Map()
-    const count = (this.#made.get(hash) ?? 0) + 1
-    this.#made.set(hash, count)
+    this.#nestedCallCounts ??= new Map()
+    const count = (this.#nestedCallCounts.get(hash) ?? 0) + 1
+    this.#nestedCallCounts.set(hash, count)
     return `${hash}-${count}`
   }
 }
