@@ -80,12 +80,12 @@ export interface WorkflowTotals {
    * of a step, and when a crash or a stop has interrupted it. So the retries of steps that run together go one at a time.
    */
   readonly perMinute?: number | undefined
-  /** The same for any second. Default: no limit. */
+  /** Like `perMinute`, for any second. Default: no limit. */
   readonly perSecond?: number | undefined
 }
 
 /**
- * A workflow's `limits`. Those of a new release apply to the open runs too, once all replicas have it. If the text of `by`
+ * A workflow's `limits`. A new release's limits apply to the open runs too, once all replicas have it. If the text of `by`
  * or `priority` has changed, it is called again when a run's turn comes.
  */
 export interface WorkflowLimits<Args extends unknown[] = any[]> extends WorkflowTotals {
@@ -93,7 +93,7 @@ export interface WorkflowLimits<Args extends unknown[] = any[]> extends Workflow
   readonly by?: ((...args: Args) => string | number) | undefined
   /** Limits over all tenants, who then take turns. Default: none. */
   readonly total?: WorkflowTotals | undefined
-  /** The most running runs in one replica, up to 10,000. Replicas may differ in it. Default: 1,000, or an `atOnce` that is higher. */
+  /** The most running runs in one replica, up to 10,000. Replicas may differ in it. Default: 1,000, or `atOnce` if that is higher. */
   readonly perReplica?: number | undefined
   /** Returns a finite number from a run's arguments. A higher one goes first within its tenant. Default: 0. */
   readonly priority?: ((...args: Args) => number | undefined) | undefined
@@ -114,7 +114,7 @@ export interface WorkflowChanges {
    * The names of operations that have left the code. Runs that wait for one of them go on at once. Default: none.
    *
    * An added operation right after a removed one may be the same under a new name. So it does not run if a run has just
-   * finished the removed one. If that has only begun, the run is stuck until you retry it.
+   * finished the removed operation. If the removed operation has only begun, the run is stuck until you retry it.
    */
   readonly removed?: readonly string[] | undefined
   /**
@@ -132,7 +132,7 @@ export interface RunRequest<Result = unknown> {
   readonly state: RunState<Result>
   /** One of `start`, `signal`, `cancel`, `$read`, `$watch`, `$follow`, `$list` and `$presence`. */
   readonly functionName: string
-  /** Those of `start` or `signal`, as the page has sent them, or as the option `args` has made them. Otherwise it is empty. */
+  /** The arguments of `start` or `signal`, as the page has sent them, or as the option `args` has made them. Otherwise it is empty. */
   readonly args: readonly unknown[]
 }
 
@@ -149,8 +149,8 @@ export interface RunStartOptions {
    * Whether to start a key that was started before. `start` then always returns true. With `delayMs`, this is a debounce.
    * Default: false.
    *
-   * A run that has ended is deleted, and starts again. One that has not begun gets the new arguments, delay and place in its
-   * queue, and keeps its signals. One that has begun goes on, and one more follows after its end, also after a failure. That
+   * A run that has ended is deleted, and starts again. A run that has not begun gets the new arguments, delay and place in its
+   * queue, and keeps its signals. A run that has begun goes on, and another run follows after its end, also after a failure. That
    * successor has the arguments and the due time of the last such start.
    *
    * `result()` and `watch()` go on to the successor's end. Signals go only to the present run. A cancel or a kill also drops
@@ -210,7 +210,7 @@ export interface WorkflowRun<Args extends unknown[] = any[], Result = any, Signa
    * Cancels the run and its children, and does not wait for their clean-up. Returns false if the run is not open.
    *
    * A host that is frozen or cut off from the store loses its runs after 30 seconds, and can delay a cancel on the other hosts by a
-   * few seconds. One that is cut off aborts its own steps before then. A step on a frozen host can still act after its block
+   * few seconds. A host that is cut off aborts its own steps before then. A step on a frozen host can still act after its block
    * has ended, but it cannot commit.
    */
   cancel(): Promise<boolean>
