@@ -229,7 +229,9 @@ export class Attempts {
     this.#failingSince ??= now()
     if (now() - this.#failingSince < ENTITY_CALL_MS) return
     throw (
-      this.#cause(ENTITY_CALL_MS) ?? this.#lastError ?? new DeadlineExceeded(ENTITY_CALL_MS, `calling ${this.#functionId}`)
+      this.#cause(ENTITY_CALL_MS) ??
+      this.#lastError ??
+      new DeadlineExceeded(ENTITY_CALL_MS, `calling ${this.#functionId}`)
     )
   }
 

@@ -41,7 +41,9 @@ export const entities: Feature = {
       ENTITY_TIMERS,
       (runtime: ActorRuntime, peer, news) => replicaState.of(runtime)?.receiveTimerNotices(peer, news) ?? false,
     ),
-    serve(ENTITY_CHANGED, (runtime: ActorRuntime, _peer, paths) => replicaState.of(runtime)?.receiveChangeNotices(paths)),
+    serve(ENTITY_CHANGED, (runtime: ActorRuntime, _peer, paths) =>
+      replicaState.of(runtime)?.receiveChangeNotices(paths),
+    ),
     serve(ENTITY_QUEUE, (runtime: ActorRuntime, peer, news) => replicaState.of(runtime)?.takeHints(peer, news)),
   ],
   start: () => ({ attach: offerToGateways, afterSync: serveKinds }),

@@ -125,7 +125,7 @@ export class StoredStarts {
       ...args: unknown[]
     ): boolean => this.#start(kind, self, requests, args, modeOf(readStartOptions(options)))
     const options = { initial: kind.initial, args: { start: kind.schemasOf('start') } }
-    const functions = new Map(Object.entries({ start, startWith })) as Kind['functions']
+    const functions = new Map<string, unknown>(Object.entries({ start, startWith })) as Kind['functions']
     const standIn = new Kind(kind.meta, kind.name, functions, options, kind)
     this.#standIns.set(kind, standIn)
     areaLog('store').warn(

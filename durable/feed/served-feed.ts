@@ -7,7 +7,16 @@ import { inContextCopy } from '../../node/scopes/saved-context.ts'
 import { userType } from '../../rpc/access/users.ts'
 import type { CallCounter, CallOutcome } from '../../rpc/stats/stats.ts'
 import type { Kind } from '../kind/kind.ts'
-import { FEED_BEAT_MS, type FeedChange, type FeedNews, isAnswer, MAX_FEED_WATCHES, PRESENCE, type Refusal, type Reply } from '../kind/protocol.ts'
+import {
+  FEED_BEAT_MS,
+  type FeedChange,
+  type FeedNews,
+  isAnswer,
+  MAX_FEED_WATCHES,
+  PRESENCE,
+  type Refusal,
+  type Reply,
+} from '../kind/protocol.ts'
 import { pathOf, toBytes } from '../store/format.ts'
 import type { Row } from '../transaction/cache.ts'
 import { refuseNewer } from '../transaction/transaction.ts'

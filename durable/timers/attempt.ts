@@ -42,7 +42,15 @@ import { isUnchanged } from '../store/timer-swap.ts'
 import { type Activation, storeRefusal } from '../transaction/batches.ts'
 import type { Call } from '../transaction/call.ts'
 import type { Calls, Outcome } from '../transaction/calls.ts'
-import { CHANGED_ELSEWHERE, crashFailure, type Failure, failuresOf, storeFailure, thrownFailure, timeoutFailure } from './retries.ts'
+import {
+  CHANGED_ELSEWHERE,
+  crashFailure,
+  type Failure,
+  failuresOf,
+  storeFailure,
+  thrownFailure,
+  timeoutFailure,
+} from './retries.ts'
 import type { Swaps } from './swaps.ts'
 import { kindOf, needsClaim, retryOf, type Work } from './work.ts'
 

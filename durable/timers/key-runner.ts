@@ -170,7 +170,8 @@ export class KeyRunner {
    * attempt of each send in the batch, so each must have another attempt left.
    */
   #mayShareCommit(work: Work): boolean {
-    if (!isNewSend(work) || !this.#context.turns.isSynchronous(work) || findMissingCode(work) !== undefined) return false
+    if (!isNewSend(work) || !this.#context.turns.isSynchronous(work) || findMissingCode(work) !== undefined)
+      return false
     const { attempts, delayMs } = retryOf(work)
     return attempts > 1 && typeof delayMs !== 'function' && limitOf(work) === undefined
   }

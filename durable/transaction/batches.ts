@@ -225,7 +225,8 @@ export class Commits {
   #take(): BatchEntry[] {
     const batch = []
     // Half of the keys stay for the other loop. If all callers waited for one request, this process would be idle.
-    const leavesHalf = this.#flushLoops === 2 && this.#writing.size === 0 && this.#dirty.size >= 2 * PARALLEL_COMMIT_KEYS
+    const leavesHalf =
+      this.#flushLoops === 2 && this.#writing.size === 0 && this.#dirty.size >= 2 * PARALLEL_COMMIT_KEYS
     const maxKeys = Math.min(MAX_BATCH_KEYS, leavesHalf ? Math.ceil(this.#dirty.size / 2) : Infinity)
     let bytes = 0
     for (const activation of this.#dirty) {
