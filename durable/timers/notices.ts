@@ -8,7 +8,7 @@ import { ask } from '../../rpc/functions/define-builtin.ts'
 import { ENTITY_TIMERS, type TimerNews, type TimerNotice } from '../kind/builtins.ts'
 import { ENTITY_POLL_MS } from '../kind/protocol.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
-import { NoticeSender, type Outbox } from '../routing/notice-sender.ts'
+import { NoticeSender, type Outbox } from '../routing/outbox.ts'
 import { fromBytes, STORE_PAGE } from '../store/format.ts'
 import { type FoundTimer, MAX_KEPT_BODY_BYTES } from './work.ts'
 

@@ -3,7 +3,7 @@ import type { BackgroundTask } from '../../../node/async/background-task.ts'
 import { ENTITY_POLL_MS } from '../../kind/protocol.ts'
 import { QUEUE_PREFIX } from '../../kind/run-names.ts'
 import { storeTask } from '../../store/retry-log.ts'
-import { FIRST_RANK, Line } from './line.ts'
+import { FIRST_RANK, Line } from './tenant-queue.ts'
 import type { QueueContext } from './queue-context.ts'
 import { groupsOf, requestOf, type SlotRequest } from '../format/slot-request.ts'
 

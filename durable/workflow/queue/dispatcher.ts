@@ -5,13 +5,13 @@ import { MAX_SLOTS } from '../../kind/workflow-definition.ts'
 import type { RunningRun } from '../format/run.ts'
 import { Backlog } from './backlog.ts'
 import type { Take } from './hints.ts'
-import { type Holder, Holders } from './holders.ts'
-import type { Line } from './line.ts'
+import { type Holder, Holders } from './active-slots.ts'
+import type { Line } from './tenant-queue.ts'
 import type { QueueContext } from './queue-context.ts'
 import type { WindowEntry } from '../format/queue-state.ts'
 import { Rates, steadyTime } from './rates.ts'
 import type { SlotRequest } from '../format/slot-request.ts'
-import { Window } from './window.ts'
+import { Window } from './pending-grants.ts'
 
 /** What a dispatcher needs of its replica. */
 export interface DispatcherHost {

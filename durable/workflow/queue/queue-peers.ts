@@ -7,7 +7,7 @@ import { refusesFunction } from '../../../rpc/caller/refusals.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { ENTITY_QUEUE } from '../../kind/builtins.ts'
 import type { KindReplicas } from '../../routing/kind-replicas.ts'
-import { NoticeSender } from '../../routing/notice-sender.ts'
+import { NoticeSender } from '../../routing/outbox.ts'
 import { POLLER_KEY } from '../../timers/owners.ts'
 import { type Hint, MAX_SENT_HINTS, type QueueNews } from './hints.ts'
 

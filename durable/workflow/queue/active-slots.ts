@@ -1,7 +1,7 @@
 // The slots that are held, by tenant and by replica.
 import { choose } from '../../../patterns/service/balancer.ts'
 import type { Member } from '../../../patterns/service/member.ts'
-import type { Line } from './line.ts'
+import type { Line } from './tenant-queue.ts'
 import type { SlotRequest } from '../format/slot-request.ts'
 
 /** A run goes to its key's usual replica, which has its row cached, unless that has this many times the runs of another. */
