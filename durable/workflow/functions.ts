@@ -12,6 +12,7 @@ import { advance, requeue, showLongStep } from './row/operations.ts'
 import { RunRow } from './row/run-row.ts'
 import { isDelayed, isOpen } from './format/run.ts'
 import type { RunHost, WorkflowRow } from './row/workflow-row.ts'
+import * as oldRelease from './queue/old-release.ts'
 import * as queue from './row/queue-row.ts'
 import * as slots from './row/slots.ts'
 import * as recovery from './row/recovery.ts'
@@ -57,12 +58,12 @@ const OF_QUEUES: Handlers<queue.QueueRow, QueueMessages> = {
   $storeWindow: queue.storeWindow,
   $pause: queue.pause,
   $resume: queue.resume,
-  $fence: queue.fenceTenant,
-  $unfence: queue.unfenceTenant,
-  $release: queue.release,
-  $enqueue: queue.reportTenant,
-  $readHead: queue.reportTenant,
-  $timer: queue.reportTenant,
+  $fence: oldRelease.fenceTenant,
+  $unfence: oldRelease.unfenceTenant,
+  $release: oldRelease.freeSlot,
+  $enqueue: oldRelease.reportTenant,
+  $readHead: oldRelease.reportTenant,
+  $timer: oldRelease.reportTenant,
 }
 
 /** A message as it arrives, from a caller or from the store. */

@@ -1,4 +1,4 @@
-// Finds a run's tenant and priority from its arguments.
+// A run's placement is its tenant and its priority, which `limits.by` and `limits.priority` compute from its arguments.
 import { hash } from 'node:crypto'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { showGiven } from '../../../node/input/read-options.ts'
@@ -11,10 +11,10 @@ export interface Placement {
   readonly priority: number
 }
 
-/** That of all runs of a workflow without `by` and `priority`. */
+/** The placement of every run of a workflow without `by` and `priority`. */
 export const SHARED_PLACEMENT: Placement = { tenant: tenantKey(''), priority: 0 }
 
-/** It is a hash, so that it keeps no name after an erase. */
+/** The key by which the queue knows a tenant. It is a hash, so that no tenant's name stays in the store after an erase. */
 export function tenantKey(tenant: string): string {
   return QUEUE_PREFIX + hash('sha256', tenant, 'base64url').slice(0, 22)
 }
@@ -35,7 +35,7 @@ export function placementOf({ name, workflow }: Kind, args: readonly unknown[]):
   return { tenant: tenant === '' ? SHARED_PLACEMENT.tenant : tenantKey(String(tenant)), priority }
 }
 
-/** Stores a placement that this code has computed. */
+/** Stores a placement in the run, with a mark of the code that has computed it. */
 export function place(run: Run, { workflow }: Kind, { tenant, priority }: Placement): void {
   const { placementCode } = workflow!
   run.tenant = tenant
@@ -43,7 +43,7 @@ export function place(run: Run, { workflow }: Kind, { tenant, priority }: Placem
   if (placementCode !== run.placedBy) run.placedBy = placementCode
 }
 
-/** Whether this code has computed a run's placement. */
+/** Whether a run's placement was computed by the same `by` and `priority` as this replica has. */
 export function isPlaced({ tenant, placedBy }: Run, { workflow }: Kind): boolean {
   return placedBy === workflow!.placementCode && (placedBy !== undefined || tenant === SHARED_PLACEMENT.tenant)
 }

@@ -1,19 +1,20 @@
 // The stored format of a queue. The runs that wait or hold a slot are not listed here, but found by their fields.
 import { QUEUE_PREFIX } from '../../kind/run-names.ts'
 
+/** "Window" is the stored name for the dispatcher's row, which has its pending grants and its token log. */
 export const WINDOW_KEY = `${QUEUE_PREFIX}.window`
 export const PAUSES_KEY = `${QUEUE_PREFIX}.pauses`
 
-/** A request that may have got a slot, although its run is not known to be running, or to have spent its token. */
-export type WindowEntry = readonly [key: string, id: string, tenantOfToken?: string]
+/** A slot that may have been sent, while its run is not yet known to be running and to have spent any token. */
+export type PendingGrant = readonly [key: string, id: string, tenantOfToken?: string]
 
 /** A step that has counted against the rates. `at` is in milliseconds since 1970. */
 export type SpentToken = readonly [tenant: string, at: number]
 
 export interface StoredWindow {
-  /** Names the dispatcher. */
+  /** The random id of the dispatcher that may write this row. */
   readonly epoch: string
-  readonly entries: readonly WindowEntry[]
+  readonly entries: readonly PendingGrant[]
   /** The key of the tenant that has had the last turn. Release 0.6.0 stores none. */
   readonly lastTenant?: string | undefined
   /** The log of spent tokens, by the store's clock: these pages of the row, and then `tail`. */
@@ -27,13 +28,15 @@ export interface StoredPauses {
   readonly tenants: readonly string[]
 }
 
-/** What is still used of a tenant's queue of release 0.5.0. */
+/** The fields of a tenant's queue of release 0.5.0 that this release reads. */
 export interface OldQueue {
+  /** The granted slots. */
   holders: (readonly [key: string, id: string])[]
+  /** The spent tokens. `at` is in milliseconds since 1970. */
   readonly begun: readonly (readonly [at: number, count: number])[]
 }
 
-/** The argument of that release's `$enqueue`. */
+/** The argument of `$enqueue`, which only release 0.5.0 sends. */
 export type OldRequest = readonly [key: string, id: string, ticket: number, isNew: boolean]
 
 /** A row of a queue. It also has the unused fields of a `new` run, because a kind has only one initial state. */
@@ -41,7 +44,7 @@ export interface QueueState {
   readonly greenroomRun: 1
   window?: StoredWindow
   pauses?: StoredPauses | undefined
-  /** Both are in a tenant's row. */
+  /** `fence` and `queue` are in a tenant's row. See queue/old-release.ts. */
   fence?: string
   queue?: OldQueue
 }

@@ -1,70 +1,71 @@
-// The slots that are held, by tenant and by replica.
+// The slots that are granted and not yet freed. Their counts by tenant and by worker are what the limits bound.
 import { choose } from '../../../patterns/service/balancer.ts'
 import type { Member } from '../../../patterns/service/member.ts'
-import type { Line } from './tenant-queue.ts'
+import type { TenantQueue } from './tenant-queue.ts'
 import type { SlotRequest } from '../format/slot-request.ts'
 
-/** A run goes to its key's usual replica, which has its row cached, unless that has this many times the runs of another. */
+/** A run goes to its key's owner, which has the row cached, unless the owner has over this many times another worker's load. */
 const OWNER_LOAD_FACTOR = 1.5
-/** It also goes there while jobs are this short, and there are so many for each replica that their keys spread them well. */
+/** The owner's load is ignored while jobs are this short and each worker has this many, because the keys then spread them well. */
 const SHORT_JOB_MS = 200
 const MANY_JOBS = 3
 
-export interface Holder {
+export interface ActiveSlot {
   readonly key: string
   readonly id: string
-  readonly line: Line
-  /** It is empty if the run has no driver. */
+  readonly queue: TenantQueue
+  /** The worker's peer id. It is empty for an adopted run that has no driver. */
   readonly peerId: string
-  /** By `performance.now()`. */
+  /** When the slot was granted or adopted, by `performance.now()`. */
   readonly since: number
-  /** Whether it has a token that is not known to be spent. */
+  /** Whether the slot has a token that is not known to be spent. */
   hasToken: boolean
+  /** Whether the run is known to be running, and to have spent any token. */
   hasBegun: boolean
 }
 
-export class Holders {
-  /** By id. */
-  readonly all = new Map<string, Holder>()
-  /** By peer id. */
+export class ActiveSlots {
+  readonly byId = new Map<string, ActiveSlot>()
+  /** The number of each worker's slots, by peer id. */
   readonly #loads = new Map<string, number>()
   /** A moving average of the time for which a slot is held. */
   #heldMs = 2 * SHORT_JOB_MS
 
-  add(holder: Holder): void {
-    this.all.set(holder.id, holder)
-    holder.line.heldAt = holder.since
-    this.#count(holder, 1)
+  add({ key, id, queue, peerId, hasToken }: Omit<ActiveSlot, 'since' | 'hasBegun'>): void {
+    const slot = { key, id, queue, peerId, since: performance.now(), hasToken, hasBegun: false }
+    this.byId.set(slot.id, slot)
+    slot.queue.lastGrantAt = slot.since
+    this.#count(slot, 1)
   }
 
-  delete(holder: Holder): void {
-    this.all.delete(holder.id)
-    this.#count(holder, -1)
-    this.#heldMs += (performance.now() - holder.since - this.#heldMs) / 16
+  delete(slot: ActiveSlot): void {
+    this.byId.delete(slot.id)
+    this.#count(slot, -1)
+    this.#heldMs += (performance.now() - slot.since - this.#heldMs) / 16
   }
 
-  /** The replica that should get a run, unless all are full. */
+  /** The worker that should get a run, unless all workers are at their capacity. */
   chooseWorker(
     request: SlotRequest,
     workers: readonly Member[],
-    roomOf: (worker: Member) => number,
+    capacityOf: (worker: Member) => number,
   ): Member | undefined {
     const loadOf = ({ record }: Member): number => this.#loads.get(record.peerId) ?? 0
-    const fits = ({ record }: Member): boolean => !request.misfits.includes(record.peerId)
-    const withRoom = workers.filter((worker) => loadOf(worker) < roomOf(worker))
+    const canReplay = ({ record }: Member): boolean => !request.misfits.includes(record.peerId)
+    const withRoom = workers.filter((worker) => loadOf(worker) < capacityOf(worker))
     if (withRoom.length === 0) return undefined
-    // A run that fits only full replicas waits at one of them, and so holds up no other.
-    const able = [withRoom.filter(fits), workers.filter(fits)].find(({ length }) => length > 0) ?? withRoom
-    const least = able.reduce((a, b) => (loadOf(b) < loadOf(a) ? b : a))
+    // A run that canReplay only full replicas waits at one of them, and so holds up no other.
+    const candidates = [withRoom.filter(canReplay), workers.filter(canReplay)].find(({ length }) => length > 0) ?? withRoom
+    const leastLoaded = candidates.reduce((a, b) => (loadOf(b) < loadOf(a) ? b : a))
     const owner = choose(workers, request.key)!
-    const isSpread = this.#heldMs < SHORT_JOB_MS && this.all.size >= MANY_JOBS * workers.length
-    const isBalanced = isSpread || loadOf(owner) <= OWNER_LOAD_FACTOR * loadOf(least)
-    return able.includes(owner) && isBalanced ? owner : least
+    const isSpread = this.#heldMs < SHORT_JOB_MS && this.byId.size >= MANY_JOBS * workers.length
+    const isBalanced = isSpread || loadOf(owner) <= OWNER_LOAD_FACTOR * loadOf(leastLoaded)
+    return candidates.includes(owner) && isBalanced ? owner : leastLoaded
   }
 
-  #count({ line, peerId }: Holder, by: 1 | -1): void {
+  #count({ queue, peerId }: ActiveSlot, by: 1 | -1): void {
     const load = (this.#loads.get(peerId) ?? 0) + by
-    line.held += by
+    queue.activeSlots += by
     if (load === 0) this.#loads.delete(peerId)
     else this.#loads.set(peerId, load)
   }

@@ -1,18 +1,20 @@
-// The queued runs that a dispatcher knows. It learns of them by hints, and reads the store for those that it has left out.
+// The dispatcher's bounded cache of the queued runs, with a queue for each tenant. Hints add most requests. The rest come
+// from the store: a refill reads one tenant's next requests, and a scan reads the first requests of every tenant. Both use
+// the index on the stored field `group`, which sorts queued runs by tenant and then by priority.
 import type { BackgroundTask } from '../../../node/async/background-task.ts'
 import { ENTITY_POLL_MS } from '../../kind/protocol.ts'
 import { QUEUE_PREFIX } from '../../kind/run-names.ts'
 import { storeTask } from '../../store/retry-log.ts'
-import { FIRST_RANK, Line } from './tenant-queue.ts'
+import { FIRST_RANK, TenantQueue } from './tenant-queue.ts'
 import type { QueueContext } from './queue-context.ts'
 import { groupsOf, requestOf, type SlotRequest } from '../format/slot-request.ts'
 
 /** The tenants and the queued runs of one workflow that are kept in memory. Others wait in the store. @limit Internal, with MAX_KNOWN_REQUESTS */
-const MAX_LINES = 25_000
+const MAX_KNOWN_TENANTS = 25_000
 const MAX_KNOWN_REQUESTS = 50_000
-/** One tenant's share of those runs lies between these. */
-const MIN_LINE_LENGTH = 4
-const MAX_LINE_LENGTH = 5_000
+/** The bounds of one tenant's share of MAX_KNOWN_REQUESTS. */
+const MIN_TENANT_SHARE = 4
+const MAX_TENANT_SHARE = 5_000
 /** The runs of one tenant that are read at a time. Their rows must stay in the cache until their turn. */
 const REFILL_ROWS = 2_000
 /** Rows in one step of a scan over all tenants. */
@@ -21,18 +23,18 @@ const READS_AT_ONCE = 4
 
 interface BacklogListener {
   /** Whether a request has got its slot, although its row may not show that yet. */
-  isHeld(id: string): boolean
-  /** Keeps a request that was read, if it must wait for an earlier start. */
-  postpones(request: SlotRequest, queuedAt: number): boolean
-  onOpen(line: Line): void
-  onChange(line: Line): void
-  /** Gets the lines that the first scan finds, in the order of their turns. */
-  onFound(line: Line): void
+  hasSlot(id: string): boolean
+  /** Returns true if a request from the store must wait for its caller's previous start. The listener then adds it later. */
+  holdBack(request: SlotRequest, queuedAt: number): boolean
+  onOpen(queue: TenantQueue): void
+  onChange(queue: TenantQueue): void
+  /** Called for each tenant that the first scan after a takeover finds, in the order of the scan. */
+  onFirstScan(queue: TenantQueue): void
 }
 
 export class Backlog {
   /** By tenant. */
-  readonly lines = new Map<string, Line>()
+  readonly queues = new Map<string, TenantQueue>()
   /** Whether the first scan has yet to reach some tenants. */
   isInFirstScan = true
   readonly #context: QueueContext
@@ -40,14 +42,14 @@ export class Backlog {
   readonly #requests = new Map<string, SlotRequest>()
   readonly #refills: BackgroundTask
   readonly #scans: BackgroundTask
-  readonly #toRefill = new Set<Line>()
-  /** For each read that is running, the ids that have ended since it began. */
+  readonly #toRefill = new Set<TenantQueue>()
+  /** For each running read, the ids of the requests that have ended since it began. Its result may still list them. */
   readonly #endedInReads = new Set<Set<string>>()
-  /** Whether the store may have requests that no line accounts for. */
+  /** Whether the store may have requests that no tenant's queue knows of. */
   #needsScan = true
   /** The group at which the running scan goes on. */
   #scanFrom: string | undefined
-  #hasBegun = false
+  #mayScan = false
   #auditFrom = QUEUE_PREFIX
 
   constructor(context: QueueContext, listener: BacklogListener) {
@@ -58,128 +60,128 @@ export class Backlog {
     this.#scans = storeTask(scope, 'looking for queued runs', ENTITY_POLL_MS, () => this.#scanAll())
   }
 
-  /** Whether lines should make room for other tenants. */
-  get isCrowded(): boolean {
-    return this.lines.size > 0.9 * MAX_LINES
+  /** Whether tenants should be evicted early, to make room for the tenants that are only in the store. */
+  get isNearlyFull(): boolean {
+    return this.queues.size > 0.9 * MAX_KNOWN_TENANTS
   }
 
-  /** Returns a tenant's line, and opens it if necessary. */
-  lineOf(tenant: string): Line {
-    const known = this.lines.get(tenant)
+  /** Returns a tenant's queue, and opens it if necessary. */
+  queueOf(tenant: string): TenantQueue {
+    const known = this.queues.get(tenant)
     if (known !== undefined) return known
-    const line = this.#open(tenant)
-    if (this.#needsScan || this.#scanFrom !== undefined) this.reread(line)
-    return line
+    const queue = this.#open(tenant)
+    if (this.#needsScan || this.#scanFrom !== undefined) this.reread(queue)
+    return queue
   }
 
   add(request: SlotRequest): void {
-    if (this.#listener.isHeld(request.id)) return
-    if (this.isCrowded && !this.lines.has(request.tenant)) return this.scan()
-    const line = this.lineOf(request.tenant)
-    line.add(request, this.#capacityOf(line))
-    this.#reportChange(line)
+    if (this.#listener.hasSlot(request.id)) return
+    if (this.isNearlyFull && !this.queues.has(request.tenant)) return this.scan()
+    const queue = this.queueOf(request.tenant)
+    queue.add(request, this.#shareOf(queue))
+    this.#reportChange(queue)
   }
 
   /** Removes a request that gets its slot. */
-  remove(line: Line, request: SlotRequest): void {
-    line.remove(request)
-    this.#refillIfLow(line)
+  remove(queue: TenantQueue, request: SlotRequest): void {
+    queue.remove(request)
+    this.#refillIfLow(queue)
   }
 
-  /** Takes the end of a request or its slot. */
+  /** Drops a request that no longer waits, and keeps the running reads from adding it again. */
   recordEnded(id: string): void {
     for (const ended of this.#endedInReads) ended.add(id)
     const request = this.#requests.get(id)
     if (request === undefined) return
-    const line = this.lines.get(request.tenant)!
-    line.remove(request)
-    this.#reportChange(line)
+    const queue = this.queues.get(request.tenant)!
+    queue.remove(request)
+    this.#reportChange(queue)
   }
 
-  reread(line: Line): void {
-    line.cutAt(FIRST_RANK)
-    this.#refillIfLow(line)
+  reread(queue: TenantQueue): void {
+    queue.dropFrom(FIRST_RANK)
+    this.#refillIfLow(queue)
   }
 
-  /** Forgets a line that holds no slot. */
-  close(line: Line): void {
-    this.#needsScan ||= !line.isIdle
-    line.cutAt(FIRST_RANK)
-    this.lines.delete(line.tenant)
-    this.#toRefill.delete(line)
+  /** Drops a tenant without active slots from memory. If it still has requests, a later scan finds them. */
+  evict(queue: TenantQueue): void {
+    this.#needsScan ||= !queue.isIdle
+    queue.dropFrom(FIRST_RANK)
+    this.queues.delete(queue.tenant)
+    this.#toRefill.delete(queue)
     this.#scans.wake()
   }
 
-  /** Looks at the first requests of every tenant. */
+  /** Starts a scan in the background. */
   scan(): void {
     this.#needsScan = true
     this.#scans.wake()
   }
 
-  /** Looks at every tenant, beginning after this one. It returns after the first that have requests. @throws StoreFailed */
+  /** Starts a scan at the tenant after `lastTenant`. Resolves after its first page of requests. @throws StoreFailed */
   async beginFirstScan(lastTenant: string | undefined): Promise<void> {
     if (lastTenant !== undefined) this.#scanFrom = await this.#scanStep(groupsOf(lastTenant).lt, true)
-    // The scan from the start follows, and finds the others.
+    // A scan from the beginning always follows, and finds the tenants up to `lastTenant`.
     if (this.#scanFrom === undefined) await this.#continueScan()
-    this.#hasBegun = true
+    this.#mayScan = true
     this.#scans.wake()
   }
 
-  /** Does one step of an endless scan. @throws StoreFailed */
+  /** Reads the next page of a separate scan, which starts again at its end. @throws StoreFailed */
   async audit(): Promise<void> {
-    if (!this.isCrowded) this.#auditFrom = (await this.#scanStep(this.#auditFrom)) ?? QUEUE_PREFIX
+    if (!this.isNearlyFull) this.#auditFrom = (await this.#scanStep(this.#auditFrom)) ?? QUEUE_PREFIX
   }
 
-  #open(tenant: string): Line {
-    const line = new Line(tenant, this.#requests)
-    this.lines.set(tenant, line)
-    this.#listener.onOpen(line)
-    return line
+  #open(tenant: string): TenantQueue {
+    const queue = new TenantQueue(tenant, this.#requests)
+    this.queues.set(tenant, queue)
+    this.#listener.onOpen(queue)
+    return queue
   }
 
-  #capacityOf({ waiting }: Line): number {
-    const share = Math.floor(MAX_KNOWN_REQUESTS / this.lines.size)
+  #shareOf({ waiting }: TenantQueue): number {
+    const share = Math.floor(MAX_KNOWN_REQUESTS / this.queues.size)
     const room = MAX_KNOWN_REQUESTS - this.#requests.size + waiting.length
-    return Math.max(MIN_LINE_LENGTH, Math.min(MAX_LINE_LENGTH, share, room))
+    return Math.max(MIN_TENANT_SHARE, Math.min(MAX_TENANT_SHARE, share, room))
   }
 
-  #refillSizeOf(line: Line): number {
-    return Math.min(REFILL_ROWS, this.#capacityOf(line))
+  #refillSizeOf(queue: TenantQueue): number {
+    return Math.min(REFILL_ROWS, this.#shareOf(queue))
   }
 
-  #reportChange(line: Line): void {
-    this.#refillIfLow(line)
-    this.#listener.onChange(line)
+  #reportChange(queue: TenantQueue): void {
+    this.#refillIfLow(queue)
+    this.#listener.onChange(queue)
   }
 
-  #refillIfLow(line: Line): void {
-    if (!line.hasMore || line.waiting.length > this.#refillSizeOf(line) / 8 || this.#toRefill.has(line)) return
-    this.#toRefill.add(line)
+  #refillIfLow(queue: TenantQueue): void {
+    if (!queue.hasMoreInStore || queue.waiting.length > this.#refillSizeOf(queue) / 8 || this.#toRefill.has(queue)) return
+    this.#toRefill.add(queue)
     this.#refills.wake()
   }
 
   async #refillAll(): Promise<void> {
     while (this.#toRefill.size > 0) {
-      const lines = this.#toRefill.values().take(READS_AT_ONCE)
-      // A line must not have two reads at a time, so a failure waits for the others.
-      const reads = await Promise.allSettled(lines.map(async (line) => await this.#refill(line)))
+      const queues = this.#toRefill.values().take(READS_AT_ONCE)
+      // A tenant must not have two reads at a time, so a failure is thrown only when all reads have ended.
+      const reads = await Promise.allSettled(queues.map(async (queue) => await this.#refill(queue)))
       for (const read of reads) if (read.status === 'rejected') throw read.reason
     }
   }
 
-  async #refill(line: Line): Promise<void> {
-    line.beginRead()
-    await this.#read(groupsOf(line.tenant), this.#refillSizeOf(line), (found, next) => {
-      // Otherwise it was closed meanwhile.
-      if (!this.#toRefill.delete(line)) return
-      line.endRead(found, next)
-      this.#reportChange(line)
+  async #refill(queue: TenantQueue): Promise<void> {
+    queue.beginRead()
+    await this.#read(groupsOf(queue.tenant), this.#refillSizeOf(queue), (found, next) => {
+      // The tenant may have been evicted during the read.
+      if (!this.#toRefill.delete(queue)) return
+      queue.endRead(found, next)
+      this.#reportChange(queue)
     })
   }
 
   async #scanAll(): Promise<void> {
-    const hasWork = (): boolean => this.#hasBegun && (this.#needsScan || this.#scanFrom !== undefined)
-    while (hasWork() && this.lines.size < MAX_LINES - SCAN_ROWS) await this.#continueScan()
+    const hasWork = (): boolean => this.#mayScan && (this.#needsScan || this.#scanFrom !== undefined)
+    while (hasWork() && this.queues.size < MAX_KNOWN_TENANTS - SCAN_ROWS) await this.#continueScan()
   }
 
   async #continueScan(): Promise<void> {
@@ -189,21 +191,21 @@ export class Backlog {
     if (this.#scanFrom === undefined && !this.#needsScan) this.isInFirstScan = false
   }
 
-  /** Reads some requests from a group on. Returns the first group after their last tenant, unless nothing is left. */
+  /** Reads one page from the group `from` on. Returns where the next tenant begins, or undefined at the end. */
   async #scanStep(from: string, isFirst = false): Promise<string | undefined> {
-    const lineOf = ({ tenant }: SlotRequest): Line => this.lines.get(tenant) ?? this.#open(tenant)
+    const queueOf = ({ tenant }: SlotRequest): TenantQueue => this.queues.get(tenant) ?? this.#open(tenant)
     return await this.#read({ gte: from, lt: `${QUEUE_PREFIX}~` }, SCAN_ROWS, (found, next) => {
-      if (next !== undefined) lineOf(next).cutAt(next)
-      for (const request of found) lineOf(request).add(request, this.#capacityOf(lineOf(request)))
-      for (const line of new Set(found.concat(next ?? []).map(lineOf))) {
-        if (isFirst) this.#listener.onFound(line)
-        this.#reportChange(line)
+      if (next !== undefined) queueOf(next).dropFrom(next)
+      for (const request of found) queueOf(request).add(request, this.#shareOf(queueOf(request)))
+      for (const queue of new Set(found.concat(next ?? []).map(queueOf))) {
+        if (isFirst) this.#listener.onFirstScan(queue)
+        this.#reportChange(queue)
       }
       return next && groupsOf(next.tenant).lt
     })
   }
 
-  /** Reads up to `count` requests, and the next. `use` runs before any further hint can outdate them. */
+  /** Reads up to `count` requests, and one more as `next`. `use` is called before any further hint can outdate them. */
   async #read<T>(
     group: ReturnType<typeof groupsOf>,
     count: number,
@@ -211,17 +213,17 @@ export class Backlog {
   ): Promise<T> {
     const { finder, kind } = this.#context
     const ended = new Set<string>()
-    const isWaiting = ({ id }: SlotRequest): boolean => !ended.has(id) && !this.#listener.isHeld(id)
+    const isWaiting = ({ id }: SlotRequest): boolean => !ended.has(id) && !this.#listener.hasSlot(id)
     const read: [request: SlotRequest, queuedAt: number][] = []
     this.#endedInReads.add(ended)
     try {
       // The margin is for runs that are taking their slots.
-      for await (const { key, run } of finder.queued(kind(), group, count + MIN_LINE_LENGTH)) {
+      for await (const { key, run } of finder.queued(kind(), group, count + MIN_TENANT_SHARE)) {
         const request = requestOf(key, run)
         if (isWaiting(request)) read.push([request, run.wokenAt])
         if (read.length > count) break
       }
-      const found = read.slice(0, count).filter((one) => isWaiting(one[0]) && !this.#listener.postpones(...one))
+      const found = read.slice(0, count).filter(([request, queuedAt]) => isWaiting(request) && !this.#listener.holdBack(request, queuedAt))
       return use(
         found.map(([request]) => request),
         read[count]?.[0],

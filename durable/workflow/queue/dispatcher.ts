@@ -1,226 +1,381 @@
-// Hands out the slots of one workflow from memory. See "Queues" in docs/internals/workflows.md.
+// Grants the slots of one workflow from memory. `#dispatch` is the main loop. It checks the whole workflow's limits in
+// `#mayGrant`, a tenant's in `#nextRequestOf`, and a replica's in `ActiveSlots.chooseWorker`. A new limit goes into one of
+// those, and `takeOver` must restore what it counts. queue.ts lists the messages of one job.
+import type { BackgroundTask } from '../../../node/async/background-task.ts'
+import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { startTimer, stopTimer } from '../../../node/scopes/clock.ts'
 import type { Member } from '../../../patterns/service/member.ts'
+import type { Kind } from '../../kind/kind.ts'
+import { ENTITY_POLL_MS } from '../../kind/protocol.ts'
 import { MAX_SLOTS } from '../../kind/workflow-definition.ts'
-import type { RunningRun } from '../format/run.ts'
+import { storeTask } from '../../store/retry-log.ts'
+import { refOf } from '../format/local-calls.ts'
+import type { PendingGrant } from '../format/queue-state.ts'
+import { type RunningRun, slotOf } from '../format/run.ts'
+import { needsToken, requestOf, type SlotRequest } from '../format/slot-request.ts'
+import { type ActiveSlot, ActiveSlots } from './active-slots.ts'
 import { Backlog } from './backlog.ts'
 import type { Take } from './hints.ts'
-import { type Holder, Holders } from './active-slots.ts'
-import type { Line } from './tenant-queue.ts'
+import { TenantFences } from './old-release.ts'
+import { PendingGrants } from './pending-grants.ts'
 import type { QueueContext } from './queue-context.ts'
-import type { WindowEntry } from '../format/queue-state.ts'
 import { Rates, steadyTime } from './rates.ts'
-import type { SlotRequest } from '../format/slot-request.ts'
-import { Window } from './pending-grants.ts'
+import { RoundRobin, type TenantTurn } from './round-robin.ts'
+import type { TenantQueue } from './tenant-queue.ts'
+
+/** How often the dispatcher reads the run of a slot whose hint is overdue, or cannot come. */
+const CHECK_MS = 500
+/** A slot that its worker has not taken in this time is granted again. @limit Internal */
+const TAKE_MS = 5_000
+/** A tenant without runs is evicted from memory this long after its last grant. */
+const IDLE_TENANT_MS = 10_000
+const EVICTIONS_AT_ONCE = 2_048
 
 /** What a dispatcher needs of its replica. */
-export interface DispatcherHost {
+interface DispatcherHost {
   readonly isPaused: (tenant: string) => boolean
-  readonly roomOf: (worker: Member) => number
-  readonly postpones: (request: SlotRequest, queuedAt: number) => boolean
+  readonly capacityOf: (worker: Member) => number
+  /** Returns true if a request from the store must wait for its caller's previous start. The host then adds it later. */
+  readonly holdBack: (request: SlotRequest, queuedAt: number) => boolean
   readonly send: (worker: Member, take: Take) => void
-  /** Called if another dispatcher has claimed the queue. */
-  readonly onLost: () => void
+  /** Called if another dispatcher has taken over. */
+  readonly onDeposed: () => void
 }
 
+/** Lives from {@link takeOver} until {@link stop}. A replica that takes over again creates a new instance. */
 export class Dispatcher {
-  readonly holders = new Holders()
-  readonly backlog: Backlog
-  readonly window: Window
-  readonly rates: Rates
+  /** The copy of the workflow's code whose limits are enforced. */
+  readonly kind: Kind
   readonly #context: QueueContext
   readonly #host: DispatcherHost
-  readonly #atOnce: number
+  readonly #tenantAtOnce: number
   readonly #totalAtOnce: number
-  /** The lines that may be able to use a slot, in the order of their turns. */
-  readonly #turns = new Set<Line>()
-  /** The same while no token is left for any. The lines that need one keep their places in `#turns` meanwhile. */
-  readonly #turnsWithoutToken = new Set<Line>()
-  /** The lines that were waiting at the takeover, and have had no turn since. They come before all others. */
-  readonly #firstTurns = new Set<Line>()
-  /** The lines that wait for one of their own slots, or for their fence. */
-  readonly #blocked = new Set<Line>()
-  #expiry: { readonly at: number; readonly timer: ReturnType<typeof startTimer> } | undefined
-  #isPlanned = false
+  readonly #rates: Rates
+  readonly #backlog: Backlog
+  readonly #turns: RoundRobin
+  readonly #slots = new ActiveSlots()
+  readonly #grants: PendingGrants
+  readonly #fences: TenantFences
+  readonly #checks: BackgroundTask
+  #mustCheckAllSlots = false
+  #isDispatchScheduled = false
+  #tokenExpiry: { readonly at: number; readonly timer: ReturnType<typeof startTimer> } | undefined
 
-  /** @param onOpen gets each new line, which has no slots until it has a fence */
-  constructor(context: QueueContext, host: DispatcherHost, onOpen: (line: Line) => void) {
-    const { limits } = context.kind().workflow!
+  constructor(ofReplica: QueueContext, host: DispatcherHost) {
+    const scope = new CancelScope(ofReplica.scope)
+    const context = { ...ofReplica, scope }
+    this.kind = context.kind()
+    const { limits } = this.kind.workflow!
     this.#context = context
     this.#host = host
-    this.#atOnce = limits === undefined ? Infinity : (limits.atOnce ?? MAX_SLOTS)
+    this.#tenantAtOnce = limits === undefined ? Infinity : (limits.atOnce ?? MAX_SLOTS)
     this.#totalAtOnce = limits?.total?.atOnce ?? Infinity
-    this.rates = new Rates(limits, limits?.total)
-    this.window = new Window(context, this.rates, { predict: (count) => this.#predict(count), onLost: host.onLost })
-    this.backlog = new Backlog(context, {
-      isHeld: (id) => this.holders.all.has(id),
-      postpones: host.postpones,
-      onOpen,
-      onChange: (line) => this.wake(line),
-      onFound: (line) => line.heldAt === undefined && this.#firstTurns.add(line),
+    this.#rates = new Rates(limits, limits?.total)
+    this.#turns = new RoundRobin(this.#rates)
+    this.#grants = new PendingGrants(context, this.#rates, this.#turns, host.onDeposed)
+    this.#backlog = new Backlog(context, {
+      hasSlot: (id) => this.#slots.byId.has(id),
+      holdBack: host.holdBack,
+      onOpen: (queue) => this.#fences.add(queue),
+      onChange: (queue) => this.#wake(queue),
+      onFirstScan: (queue) => this.#turns.addFirst(queue),
     })
-    context.scope.onCancel(() => stopTimer(this.#expiry?.timer))
+    this.#fences = new TenantFences(context, {
+      rates: this.#rates,
+      backlog: this.#backlog,
+      grants: this.#grants,
+      revokeOrAdopt: (grant) => this.#revokeOrAdopt(grant),
+      onFenced: (queue) => this.#wake(queue),
+    })
+    this.#checks = storeTask(scope, "checking a queue's slots", ENTITY_POLL_MS, () => this.#check())
+    scope.onCancel(() => stopTimer(this.#tokenExpiry?.timer))
   }
 
-  /** Looks at a line again, because something has changed for it. */
-  wake(line: Line): void {
-    this.#blocked.delete(line)
-    if (line.waiting.length > 0) {
-      this.#turns.add(line)
-      if (this.rates.isLimited) this.#turnsWithoutToken.add(line)
-    }
+  get hasTenants(): boolean {
+    return this.#backlog.queues.size > 0
+  }
+
+  /** Counts the slots and tokens that earlier dispatchers have granted, and only then grants more. @throws StoreFailed */
+  async takeOver(): Promise<void> {
+    const { finder, kind } = this.#context
+    // 1. Store a new epoch, so that the previous dispatcher cannot add to its pending grants.
+    const { grants, tokens } = await this.#grants.claim()
+    for (const token of tokens) this.#rates.adopt(token)
+    // 2. Revoke those grants, so that a `take` that is still on its way does nothing.
+    await Promise.all(grants.map(async (grant) => await this.#revokeOrAdopt(grant)))
+    // 3. Count the running runs. No further run can take a slot now, so these hold all slots.
+    for await (const { key, run } of finder.running(kind())) this.#adopt(key, run, false)
+
+    await this.#backlog.beginFirstScan(this.#grants.lastTenant)
+    this.#grants.open()
+    this.dispatchSoon()
+    this.#checkAllSlotsSoon()
+    await this.#fences.adoptStored()
+  }
+
+  stop(): void {
+    this.#context.scope.cancel('another dispatcher takes over')
+    this.#context.scope.close()
+  }
+
+  enqueue(request: SlotRequest): void {
+    this.#backlog.add(request)
+  }
+
+  /** Records that a slot's run is stored as running, and has spent any token. The grant is then no longer pending. */
+  recordBegun(id: string): void {
+    const slot = this.#slots.byId.get(id)
+    if (slot === undefined || slot.hasBegun) return
+    slot.hasBegun = true
+    this.#settleToken(slot, false)
+    this.#grants.delete(id)
     this.dispatchSoon()
   }
 
-  /** Hands out the free slots, after the other hints of this commit or request. */
+  /** Frees a slot, or drops a request that has not got its slot yet. */
+  free(id: string, isTokenUnused: boolean): void {
+    const slot = this.#slots.byId.get(id)
+    this.#backlog.recordEnded(id)
+    if (slot?.hasBegun !== true) this.#grants.delete(id)
+    if (slot === undefined) return
+    this.#settleToken(slot, isTokenUnused)
+    this.#slots.delete(slot)
+    this.#wake(slot.queue)
+  }
+
+  rereadTenant(tenant: string): void {
+    this.#backlog.reread(this.#backlog.queueOf(tenant))
+  }
+
+  wakeAllTenants(): void {
+    for (const queue of this.#backlog.queues.values()) this.#wake(queue)
+  }
+
+  /** Reads the active slots and each tenant's first requests again, because hints may have been lost. */
+  resync(): void {
+    this.#backlog.scan()
+    this.dispatchSoon()
+    this.#checkAllSlotsSoon()
+  }
+
+  /** Looks for changes in the store that no replica knows of, such as an operator's edit. @throws StoreFailed */
+  async audit(): Promise<void> {
+    this.#checkAllSlotsSoon()
+    await this.#backlog.audit()
+  }
+
+  /** Removes the fences of idle tenants when the replica stops. Call it after {@link stop}. @throws StoreFailed */
+  async unfenceIdleTenants(): Promise<void> {
+    const { calls, kind } = this.#context
+    // A stopped dispatcher gets no hints about the runs that end during the drain.
+    const freeIfEnded = async ({ key, id }: ActiveSlot): Promise<void> => {
+      const run = await calls.load(refOf(kind(), key).path)
+      if (slotOf(run) === undefined) this.free(id, false)
+    }
+    await Promise.all(this.#slots.byId.values().map(freeIfEnded))
+    await this.#fences.removeIdle()
+  }
+
+  // Granting slots
+
+  /** Grants the free slots in a microtask, so that the other hints of the same commit or message count too. */
   dispatchSoon(): void {
-    if (this.#isPlanned) return
-    this.#isPlanned = true
+    if (this.#isDispatchScheduled) return
+    this.#isDispatchScheduled = true
     queueMicrotask(() => {
-      this.#isPlanned = false
+      this.#isDispatchScheduled = false
       if (this.#context.scope.cancelled) return
       this.#dispatch()
-      this.#planExpiry()
+      this.#scheduleTokenExpiry()
     })
   }
 
-  /** Counts a slot that another dispatcher has handed out. */
-  inherit(key: string, { slot: id, tenant, driver }: RunningRun, hadToken: boolean): void {
-    if (id === undefined || this.holders.all.has(id)) return
-    const line = this.backlog.lineOf(tenant!)
-    const hasToken = hadToken && this.rates.isLimited
-    this.backlog.recordEnded(id)
-    this.holders.add({
-      key,
-      id,
-      line,
-      peerId: driver?.peerId ?? '',
-      since: performance.now(),
-      hasToken,
-      hasBegun: false,
-    })
-    if (!hasToken) return
-    this.rates.grant(line.tenant)
-    this.window.keep([key, id, line.tenant])
-  }
-
-  recordBegun(id: string): void {
-    const holder = this.holders.all.get(id)
-    if (holder === undefined || holder.hasBegun) return
-    holder.hasBegun = true
-    this.#settleToken(holder, false)
-    this.window.drop(id)
+  /** Gives a tenant a turn. Call it whenever the tenant may have become able to use a slot. */
+  #wake(queue: TenantQueue): void {
+    this.#turns.add(queue)
     this.dispatchSoon()
   }
 
-  /** Frees a slot, or forgets the request for it. */
-  free(id: string, isTokenUnused: boolean): void {
-    const holder = this.holders.all.get(id)
-    this.backlog.recordEnded(id)
-    if (holder?.hasBegun !== true) this.window.drop(id)
-    if (holder === undefined) return
-    this.#settleToken(holder, isTokenUnused)
-    this.holders.delete(holder)
-    this.wake(holder.line)
-  }
-
-  /** Counts a granted token as spent now. */
-  spendToken(tenant: string): void {
-    const token = [tenant, steadyTime()] as const
-    this.rates.spend(token)
-    this.window.log.add(token)
-  }
-
-  /** Forgets a line that holds no slot. */
-  close(line: Line): void {
-    for (const lines of [this.#turns, this.#turnsWithoutToken, this.#firstTurns, this.#blocked]) lines.delete(line)
-    this.backlog.close(line)
-  }
-
+  /** Grants one slot a turn. A tenant that cannot use its turn gets no other until `#wake` is called. */
   #dispatch(): void {
     const { workers } = this.#context.peers
-    while (this.window.hasRoom && this.holders.all.size < this.#totalAtOnce) {
-      const turns = this.rates.hasToken() ? this.#turns : this.#turnsWithoutToken
-      const [first] = this.rates.hasToken() ? this.#firstTurns : []
-      const [line] = first === undefined ? turns : [first]
-      // A line keeps its first turn until its fence and its requests have come.
-      if (line === undefined || first?.isOpening === true) return
-      const request = this.#nextOf(line)
-      const worker = request && this.holders.chooseWorker(request, workers, this.#host.roomOf)
-      if (request !== undefined && worker === undefined) return
-      turns.delete(line)
-      if (line === first) this.#firstTurns.delete(line)
-      if (request === undefined) continue
-      if (line === first || this.#isInRotation(turns)) this.window.lastTenant = line.tenant
-      this.#grant(line, request, worker!)
-      if (line.waiting.length > 0) turns.add(line)
+    while (this.#mayGrant()) {
+      const turn = this.#turns.peek()
+      if (turn === undefined || this.#mustWaitFor(turn)) return
+      const request = this.#nextRequestOf(turn.queue)
+      if (request === undefined) {
+        this.#turns.end(turn)
+        continue
+      }
+      const worker = this.#slots.chooseWorker(request, workers, this.#host.capacityOf)
+      if (worker === undefined) return
+      this.#turns.end(turn)
+      if (this.#isResumePoint(turn)) this.#grants.lastTenant = turn.queue.tenant
+      this.#grant(turn.queue, request, worker)
+      this.#turns.requeue(turn)
     }
   }
 
-  /** Whether a turn follows the order of all tenants. Only then may a successor go on from it. */
-  #isInRotation(turns: ReadonlySet<Line>): boolean {
-    return turns === this.#turns && !this.backlog.isInFirstScan
+  /** Whether the whole workflow may have another slot. Its rates are checked together with a tenant's. */
+  #mayGrant(): boolean {
+    return this.#grants.canAdd && this.#slots.byId.size < this.#totalAtOnce
   }
 
-  /** The request that gets a line's next slot, if its tenant's limits allow one. */
-  #nextOf(line: Line): SlotRequest | undefined {
-    const { tenant, waiting } = line
+  /** The request that gets a tenant's next slot, if the tenant's limits allow a slot now. */
+  #nextRequestOf(queue: TenantQueue): SlotRequest | undefined {
+    const { tenant, waiting } = queue
     if (waiting.length === 0 || this.#host.isPaused(tenant)) return undefined
-    if (line.fence === undefined || line.held >= this.#atOnce) return void this.#blocked.add(line)
-    return this.rates.hasToken(tenant) ? waiting[0] : waiting.find(({ needsToken }) => !needsToken)
+    if (!this.#fences.has(queue) || queue.activeSlots >= this.#tenantAtOnce) {
+      this.#turns.markBlocked(queue)
+      return undefined
+    }
+    return this.#rates.hasToken(tenant) ? waiting[0] : waiting.find((request) => !request.needsToken)
   }
 
-  #grant(line: Line, request: SlotRequest, worker: Member): void {
+  /** A tenant must not lose its first turn after a takeover only because the store has not answered yet. */
+  #mustWaitFor({ type, queue }: TenantTurn): boolean {
+    return type === 'first' && (!this.#fences.has(queue) || queue.isAwaitingRead)
+  }
+
+  /** Whether the next dispatcher may resume the round after this turn. The turn must follow the order of all tenants. */
+  #isResumePoint({ type }: TenantTurn): boolean {
+    return type === 'first' || (type === 'regular' && !this.#backlog.isInFirstScan)
+  }
+
+  /** Counts a slot and its token at once, and sends `take` when the grant is stored. */
+  #grant(queue: TenantQueue, request: SlotRequest, worker: Member): void {
     const { key, id } = request
-    const hasToken = this.rates.isLimited && request.needsToken
-    const grant = hasToken ? 'token' : this.rates.isLimited ? 'noToken' : 'noRates'
-    const take: Take = ['take', key, id, grant, this.#host.roomOf(worker)]
-    this.backlog.remove(line, request)
-    this.holders.add({
-      key,
-      id,
-      line,
-      peerId: worker.record.peerId,
-      since: performance.now(),
-      hasToken,
-      hasBegun: false,
-    })
-    if (hasToken) this.rates.grant(line.tenant)
-    this.window.keep(this.#entryOf(request), () => this.#host.send(worker, take))
+    const hasToken = this.#rates.isLimited && request.needsToken
+    const token = hasToken ? 'token' : this.#rates.isLimited ? 'noToken' : 'noRates'
+    const take: Take = ['take', key, id, token, this.#host.capacityOf(worker)]
+    this.#backlog.remove(queue, request)
+    this.#slots.add({ key, id, queue, peerId: worker.record.peerId, hasToken })
+    if (hasToken) this.#rates.grant(queue.tenant)
+    this.#grants.add(request, () => this.#host.send(worker, take))
   }
 
-  #settleToken(holder: Holder, isUnused: boolean): void {
-    if (!holder.hasToken) return
-    holder.hasToken = false
-    if (isUnused) this.rates.refund(holder.line.tenant)
-    else this.spendToken(holder.line.tenant)
+  // Tokens
+
+  #settleToken(slot: ActiveSlot, isUnused: boolean): void {
+    if (!slot.hasToken) return
+    slot.hasToken = false
+    if (isUnused) this.#rates.refund(slot.queue.tenant)
+    else this.#spendToken(slot.queue.tenant)
   }
 
-  *#predict(count: number): Generator<WindowEntry> {
-    const next = [this.#firstTurns, this.#turns, this.#blocked].map((some) => some.values().take(count).toArray())
-    const lines = new Set(next.flat())
-    const share = Math.ceil(count / lines.size)
-    for (const { waiting } of lines) for (const request of waiting.slice(0, share)) yield this.#entryOf(request)
+  #spendToken(tenant: string): void {
+    const token = [tenant, steadyTime()] as const
+    this.#rates.spend(token)
+    this.#grants.logSpentToken(token)
   }
 
-  #entryOf({ key, id, tenant, needsToken }: SlotRequest): WindowEntry {
-    return this.rates.isLimited && needsToken ? [key, id, tenant] : [key, id]
-  }
-
-  #planExpiry(): void {
-    const at = this.rates.nextExpiry
-    if (at >= (this.#expiry?.at ?? Infinity)) return
-    stopTimer(this.#expiry?.timer)
-    this.#expiry = { at, timer: startTimer(Math.max(0, Math.ceil(at - steadyTime())), () => this.#expireTokens()) }
+  #scheduleTokenExpiry(): void {
+    const at = this.#rates.nextExpiry
+    if (at >= (this.#tokenExpiry?.at ?? Infinity)) return
+    stopTimer(this.#tokenExpiry?.timer)
+    this.#tokenExpiry = { at, timer: startTimer(Math.max(0, Math.ceil(at - steadyTime())), () => this.#expireTokens()) }
   }
 
   #expireTokens(): void {
-    this.#expiry = undefined
-    for (const tenant of this.rates.expire(steadyTime())) {
-      const line = this.backlog.lines.get(tenant)
-      if (line !== undefined) this.wake(line)
+    this.#tokenExpiry = undefined
+    for (const tenant of this.#rates.expire(steadyTime())) {
+      const queue = this.#backlog.queues.get(tenant)
+      if (queue !== undefined) this.#wake(queue)
     }
-    if (this.rates.nextExpiry === Infinity) this.window.writeSoon()
+    // The write empties the stored log of tokens.
+    if (this.#rates.nextExpiry === Infinity) this.#grants.writeSoon()
     this.dispatchSoon()
+  }
+
+  // The grants of earlier dispatchers
+
+  /** Revokes a grant. If the run has already taken the slot, this counts its slot and token instead. */
+  async #revokeOrAdopt([key, id, tenantOfToken]: PendingGrant): Promise<void> {
+    const { calls, kind } = this.#context
+    const ref = refOf(kind(), key)
+    const isRevoked = await calls.callOnce(ref, '$revoke', id)
+    if (isRevoked) return
+    const run = await calls.load(ref.path)
+    if (run.status === 'running' && run.slot === id) return this.#adopt(key, run, tenantOfToken !== undefined)
+    if (tenantOfToken === undefined) return
+    // The slot is free again, but its token may have been spent just now.
+    this.#rates.grant(tenantOfToken)
+    this.#spendToken(tenantOfToken)
+  }
+
+  #adopt(key: string, { slot: id, tenant, driver }: RunningRun, hadToken: boolean): void {
+    if (id === undefined || this.#slots.byId.has(id)) return
+    const queue = this.#backlog.queueOf(tenant!)
+    const hasToken = hadToken && this.#rates.isLimited
+    this.#backlog.recordEnded(id)
+    this.#slots.add({ key, id, queue, peerId: driver?.peerId ?? '', hasToken })
+    if (!hasToken) return
+    this.#rates.grant(queue.tenant)
+    this.#grants.add({ key, id, tenant: queue.tenant, needsToken: true })
+  }
+
+  // Periodic checks
+
+  #checkAllSlotsSoon(): void {
+    this.#mustCheckAllSlots = true
+    this.#checks.wake()
+  }
+
+  async #check(): Promise<number> {
+    // A silent replica may answer again, which no hint reports.
+    this.dispatchSoon()
+    await this.#checkSlots()
+    await this.#evictTenants()
+    return CHECK_MS
+  }
+
+  async #checkSlots(): Promise<void> {
+    const workers = new Map(this.#context.peers.workers.map((worker) => [worker.record.peerId, worker]))
+    const checksAll = this.#mustCheckAllSlots
+    const isInDoubt = ({ peerId, hasBegun, since }: ActiveSlot): boolean =>
+      checksAll || !workers.has(peerId) || (!hasBegun && performance.now() - since > CHECK_MS)
+    const doubted = this.#slots.byId.values().filter(isInDoubt)
+    this.#mustCheckAllSlots = false
+    try {
+      await Promise.all(doubted.map(async (slot) => await this.#checkSlot(slot, workers.get(slot.peerId))))
+    } catch (error) {
+      this.#mustCheckAllSlots ||= checksAll
+      throw error
+    }
+  }
+
+  /** Reads a slot's run in place of a missing hint, and revokes a slot that was not taken in time. */
+  async #checkSlot({ key, id, since, hasToken }: ActiveSlot, worker: Member | undefined): Promise<void> {
+    const { calls, kind, peers } = this.#context
+    const ref = refOf(kind(), key)
+    const ageMs = performance.now() - since
+    const run = await calls.load(ref.path)
+    // A stopping replica sends no hint for a run that it gives up.
+    if (run.status === 'queued' && run.slot !== id) this.enqueue(requestOf(key, run))
+    if (slotOf(run) !== id) return this.free(id, false)
+    if (run.status === 'running') {
+      if (!hasToken || run.longStep !== undefined || !needsToken(run)) this.recordBegun(id)
+      // A run has no timer until its driver's first commit, so nothing else would check that driver.
+      if (run.checkAt === Infinity && ageMs > TAKE_MS) await calls.callOnce(ref, '$check')
+    } else if (worker === undefined || ageMs > TAKE_MS) await calls.callOnce(ref, '$revoke', id)
+    else peers.probe(worker)
+  }
+
+  async #evictTenants(): Promise<void> {
+    const evictable = this.#backlog.queues.values().filter((queue) => this.#mayEvict(queue))
+    const evicted = evictable.take(EVICTIONS_AT_ONCE).toArray()
+    for (const queue of evicted) {
+      this.#turns.delete(queue)
+      this.#backlog.evict(queue)
+    }
+    await Promise.all(evicted.map((queue) => this.#fences.remove(queue)))
+  }
+
+  #mayEvict(queue: TenantQueue): boolean {
+    const { tenant, isIdle, activeSlots, lastGrantAt } = queue
+    if (!this.#fences.has(queue) || activeSlots > 0) return false
+    // A tenant that has had its turn makes room for the tenants that wait in the store.
+    if (this.#backlog.isNearlyFull) return isIdle || lastGrantAt !== undefined
+    return isIdle && !this.#rates.isCounting(tenant) && performance.now() - (lastGrantAt ?? -Infinity) > IDLE_TENANT_MS
   }
 }

@@ -1,4 +1,4 @@
-// What the replicas of a workflow tell each other about its queue. Hints are never stored, and a lost one costs only time.
+// What the replicas of a workflow tell each other about its queue. Hints are never stored, and a lost hint costs only time.
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import * as v from '../../../node/input/shapes.ts'
 import type { StartOrder } from '../../kind/run-requests.ts'
@@ -8,20 +8,22 @@ import type { SlotRequest, TokenGrant } from '../format/slot-request.ts'
 /** Hints in one request. */
 export const MAX_SENT_HINTS = 1_000
 
-/** A slot for a run. `room` is what the dispatcher knows of the replica's. */
-export type Take = readonly [type: 'take', key: string, id: string, grant: TokenGrant, room: number]
+/** Grants a slot to a worker. `assumedCapacity` is the worker's capacity as the dispatcher knows it. */
+export type Take = readonly [type: 'take', key: string, id: string, grant: TokenGrant, assumedCapacity: number]
 
-/** For the dispatcher. */
+/** A hint for the dispatcher. */
 export type Report =
+  /** A run is stored as queued. */
   | readonly [type: 'queued', request: SlotRequest]
-  /** A start has arrived, and has queued nothing. */
+  /** A start has queued no run, so its caller's next start must not wait for it. */
   | readonly [type: 'passed', order: StartOrder]
   /** The run is stored as running, and has spent its token if it had one. */
   | readonly [type: 'begun', id: string]
+  /** A run has given up its slot, or its request for a slot. */
   | readonly [type: 'free', id: string, isTokenUnused: boolean]
-  /** A tenant has a queue of release 0.5.0. */
+  /** Release 0.5.0 may have queued runs of this tenant, so the dispatcher must read them from the store. */
   | readonly [type: 'tenant', tenant: string]
-  /** The sender has more room. */
+  /** The sender's capacity has grown. */
   | readonly [type: 'room']
   /** Hints may have been lost. */
   | readonly [type: 'missed']
@@ -29,14 +31,14 @@ export type Report =
 export type Hint =
   | Report
   | Take
-  /** The driver's commits get those of the sender refused. */
+  /** Asks a run's driver to pause between commits, because the sender's writes to this run keep conflicting. */
   | readonly [type: 'yield', key: string]
   /** The stored pauses have changed. */
   | readonly [type: 'pauses']
 
 export interface QueueNews {
   readonly workflow: string
-  /** The slots that the sender can hold. */
+  /** The sender's capacity: the number of slots that it can hold, including those that it holds now. */
   readonly room: number
   readonly hints: readonly Hint[]
 }

@@ -4,7 +4,7 @@ import type { Kind } from '../../kind/kind.ts'
 import type { RunFinder } from '../format/run-finder.ts'
 import { queuedAt } from '../format/slot-request.ts'
 
-/** The queued runs among which the oldest is looked for, in the order of their starts. @limit Internal */
+/** The most queued runs that are read, in the order of their starts. @limit Internal */
 const MAX_AGED_RUNS = 1_000
 const PAGE_RUNS = 50
 /** The age may be too low by this much, so that a burst of starts need not be read. */

@@ -7,22 +7,21 @@ import type { Member } from '../../../patterns/service/member.ts'
 import type { Receipt } from '../../transaction/call.ts'
 import { refOf } from '../format/local-calls.ts'
 import { tenantKey } from '../format/placement.ts'
+import { PAUSES_KEY, type QueueState, type StoredPauses } from '../format/queue-state.ts'
 import type { QueueContext } from './queue-context.ts'
-import { PAUSES_KEY } from '../format/queue-state.ts'
-import type { QueueState, StoredPauses } from '../format/queue-state.ts'
 
-/** How long a pause waits for each replica to confirm it. One that is silent finds it in the store. @limit Internal */
+/** How long a pause waits for each replica to confirm it. A silent replica finds the pause in the store. @limit Internal */
 const CONFIRM_PAUSE_MS = 3_000
 
 const NO_PAUSES: StoredPauses = { isAll: false, tenants: [] }
 
 export class Pauses {
-  /** As last read. It is undefined before the first read, and everything then counts as paused. */
+  /** The pauses as last read. Before the first read, every tenant counts as paused. */
   stored: StoredPauses | undefined
   readonly #context: QueueContext
   readonly #onChange: () => void
   #tenantKeys = new Set<string>()
-  /** The numbers of the last read that has begun, and of the last whose answer was used. */
+  /** The sequence numbers of the newest read that has begun, and of the newest read whose result was used. */
   #begunRead = 0
   #usedRead = 0
 
@@ -31,7 +30,7 @@ export class Pauses {
     this.#onChange = onChange
   }
 
-  /** @param tenant its key */
+  /** Whether a tenant or the whole workflow is paused. @param tenant the tenant's key */
   has(tenant = ''): boolean {
     return this.stored === undefined || this.stored.isAll || this.#tenantKeys.has(tenant)
   }
@@ -51,12 +50,12 @@ export class Pauses {
     this.#onChange()
   }
 
-  /** Returns a replica that would go on during a pause, if there is one. */
+  /** Returns a replica of a release before 0.6.0, if there is any. Such a replica would ignore a pause. */
   async findOldReplica(): Promise<Member | undefined> {
     return (await this.#tellAll()).find((replica) => this.#context.peers.isOld(replica))
   }
 
-  /** Pauses a tenant, or all. @throws InvalidArgument, LimitExceeded, StoreFailed */
+  /** Pauses a tenant, or the whole workflow. @throws InvalidArgument, LimitExceeded, StoreFailed */
   async pause(tenant: string | undefined, receipt: Receipt): Promise<void> {
     const { name, workflow } = this.#context.kind()
     if (tenant !== undefined && workflow!.limits?.by === undefined)
@@ -71,7 +70,7 @@ export class Pauses {
 
   async #change(message: '$pause' | '$resume', tenant: string | undefined, receipt: Receipt): Promise<void> {
     const { calls, kind } = this.#context
-    // An attempt that has hung at another replica must not undo a later change.
+    // The receipt keeps an attempt that has hung at another replica from undoing a later change.
     await calls.callOnce({ ...refOf(kind(), PAUSES_KEY), receipt }, message, tenant)
     await this.read()
     for (const replica of await this.#tellAll())
@@ -80,7 +79,7 @@ export class Pauses {
       )
   }
 
-  /** Has the other replicas read the pauses. Returns those that have not confirmed that. */
+  /** Asks the other replicas to read the pauses. Returns the replicas that have not confirmed in time. */
   async #tellAll(): Promise<Member[]> {
     const { peers, scope } = this.#context
     const unconfirmed = new Set(peers.all.filter((replica) => !peers.isSelf(replica)))

@@ -7,9 +7,9 @@ import type { QueuePeers } from './queue-peers.ts'
 
 /** What the parts of one workflow's queue share. */
 export interface QueueContext {
-  /** Its cancel ends the part's work. */
+  /** The actor's scope, or for the parts of a dispatcher the scope that ends with that dispatcher. */
   readonly scope: CancelScope
-  /** A new copy of the workflow's module replaces it. */
+  /** Returns the workflow's current code, which changes when a new copy of its module is loaded. */
   readonly kind: () => Kind
   readonly store: Store
   readonly calls: LocalCalls

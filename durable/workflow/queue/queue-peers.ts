@@ -21,7 +21,7 @@ interface PeersOptions {
   readonly runtime: ActorRuntime
   readonly workflow: string
   readonly replicas: KindReplicas
-  readonly room: () => number
+  readonly capacity: () => number
   readonly onLoss: () => void
 }
 
@@ -52,7 +52,7 @@ export class QueuePeers {
   }
 
   /** It is the one that polls for timers, because the others notice its silence anyway. */
-  get dispatcher(): Member | undefined {
+  get elected(): Member | undefined {
     return choose(this.workers, POLLER_KEY)
   }
 
@@ -79,8 +79,8 @@ export class QueuePeers {
 
   /** Resolves when another replica has taken the hints. @throws as a call does */
   async send(replica: Member, hints: readonly Hint[]): Promise<void> {
-    const { runtime, workflow, room } = this.#options
-    const news = { workflow, room: room(), hints }
+    const { runtime, workflow, capacity } = this.#options
+    const news = { workflow, room: capacity(), hints }
     const local = isClockFaked() ? localReceivers.get(replica.record.peerId) : undefined
     try {
       await (local === undefined ? ask(replica.portal, ENTITY_QUEUE, news) : local(runtime.self.id, news))

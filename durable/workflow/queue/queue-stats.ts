@@ -7,13 +7,13 @@ import type { RunFinder } from '../format/run-finder.ts'
 import { readOldestWait } from './oldest-wait.ts'
 import type { Queue } from './queue.ts'
 
-/** Older figures are not shown, for example while the store hangs. It allows for a scrape every few minutes. */
+/** Older figures are not shown, for example while the store hangs. The value allows for a scrape every few minutes. */
 const MAX_FIGURE_AGE_MS = 330_000
 /** An empty queue is read again after this long, or once its dispatcher has seen a run. */
 const IDLE_READ_MS = 240_000
 const MAX_SHOWN_TENANT_LENGTH = 100
 
-interface Backlog {
+interface BacklogFigures {
   readonly depth: number
   readonly oldestMs: number
 }
@@ -23,7 +23,7 @@ export class QueueStats {
   readonly #finder: RunFinder
   readonly #queueOf: (kind: Kind) => Queue
   /** By workflow. `at` is by `performance.now()`. */
-  readonly #read = new Map<string, { readonly backlog: Backlog; readonly at: number }>()
+  readonly #read = new Map<string, { readonly backlog: BacklogFigures; readonly at: number }>()
 
   constructor(finder: RunFinder, queueOf: (kind: Kind) => Queue) {
     this.#finder = finder
@@ -32,7 +32,7 @@ export class QueueStats {
 
   of(workflow: string): QueueFigures | undefined {
     const kind = kinds.get(workflow)!
-    if (!this.#isOwn(kind)) return undefined
+    if (!this.#queueOf(kind).isElected) return undefined
     const { stored } = this.#queueOf(kind).pauses
     const read = this.#read.get(workflow)
     const isCurrent = read !== undefined && performance.now() - read.at < MAX_FIGURE_AGE_MS
@@ -47,13 +47,13 @@ export class QueueStats {
   async readAll(): Promise<void> {
     for (const kind of this.#finder.workflows) {
       if (this.#isStillEmpty(kind)) continue
-      const backlog = this.#isOwn(kind) ? await this.#readBacklog(kind) : undefined
+      const backlog = this.#queueOf(kind).isElected ? await this.#readBacklog(kind) : undefined
       if (backlog === undefined) this.#read.delete(kind.name)
       else this.#read.set(kind.name, { backlog, at: performance.now() })
     }
   }
 
-  async #readBacklog(kind: Kind): Promise<Backlog | undefined> {
+  async #readBacklog(kind: Kind): Promise<BacklogFigures | undefined> {
     try {
       const oldestMs = await readOldestWait(this.#finder, kind)
       if (oldestMs === null) return { depth: 0, oldestMs: 0 }
@@ -67,11 +67,6 @@ export class QueueStats {
 
   #isStillEmpty(kind: Kind): boolean {
     const read = this.#read.get(kind.name)
-    return read?.backlog.depth === 0 && performance.now() - read.at < IDLE_READ_MS && !this.#queueOf(kind).hasLines
-  }
-
-  #isOwn(kind: Kind): boolean {
-    const { peers } = this.#queueOf(kind)
-    return peers.isSelf(peers.dispatcher)
+    return read?.backlog.depth === 0 && performance.now() - read.at < IDLE_READ_MS && !this.#queueOf(kind).hasTenants
   }
 }

@@ -4,7 +4,7 @@ import { isClockFaked, wallTime } from '../../../node/scopes/clock.ts'
 import type { WorkflowTotals } from '../../kind/workflow-types.ts'
 import type { SpentToken } from '../format/queue-state.ts'
 
-/** A step's request reaches its server a moment after the step has begun, and that moment varies. */
+/** Lengthens each period, because a step's request reaches its server after a delay that varies. */
 const MARGIN = 1.01
 
 /** Milliseconds since about 1970, on a clock that cannot be set. */
@@ -12,21 +12,21 @@ export function steadyTime(): number {
   return isClockFaked() ? wallTime() : performance.timeOrigin + performance.now()
 }
 
-/** The tokens of one period. */
+/** Counts the tokens of the last second or minute, for each tenant and in total. */
 class Period {
   readonly #ms: number
-  readonly #ofTenant: number
-  readonly #ofAll: number
+  readonly #tenantLimit: number
+  readonly #totalLimit: number
   /** By tenant. */
   readonly #counts = new Map<string, number>()
   #count = 0
   /** The oldest first. */
   readonly #spent: SpentToken[] = []
 
-  constructor(ms: number, ofTenant = Infinity, ofAll = Infinity) {
+  constructor(ms: number, tenantLimit = Infinity, totalLimit = Infinity) {
     this.#ms = ms
-    this.#ofTenant = ofTenant
-    this.#ofAll = ofAll
+    this.#tenantLimit = tenantLimit
+    this.#totalLimit = totalLimit
   }
 
   get ms(): number {
@@ -34,7 +34,7 @@ class Period {
   }
 
   get isLimited(): boolean {
-    return Math.min(this.#ofTenant, this.#ofAll) < Infinity
+    return Math.min(this.#tenantLimit, this.#totalLimit) < Infinity
   }
 
   get nextExpiry(): number {
@@ -46,7 +46,7 @@ class Period {
   }
 
   hasToken(tenant: string | undefined): boolean {
-    return this.#count < this.#ofAll && (tenant === undefined || this.countOf(tenant) < this.#ofTenant)
+    return this.#count < this.#totalLimit && (tenant === undefined || this.countOf(tenant) < this.#tenantLimit)
   }
 
   change(tenant: string, by: 1 | -1): void {
@@ -72,10 +72,10 @@ class Period {
 export class Rates {
   readonly #periods: readonly Period[]
 
-  constructor(ofTenant: WorkflowTotals = {}, ofAll: WorkflowTotals = {}) {
+  constructor(tenantLimit: WorkflowTotals = {}, totalLimit: WorkflowTotals = {}) {
     this.#periods = [
-      new Period(1_000, ofTenant.perSecond, ofAll.perSecond),
-      new Period(60_000, ofTenant.perMinute, ofAll.perMinute),
+      new Period(1_000, tenantLimit.perSecond, totalLimit.perSecond),
+      new Period(60_000, tenantLimit.perMinute, totalLimit.perMinute),
     ].filter(({ isLimited }) => isLimited)
   }
 
@@ -93,11 +93,12 @@ export class Rates {
     return Math.min(...this.#periods.map(({ nextExpiry }) => nextExpiry))
   }
 
-  /** Whether a token is left for a tenant, or without one for any. */
+  /** Whether both the total rates and a tenant's rates allow another token. Without a tenant, checks only the total. */
   hasToken(tenant?: string): boolean {
     return this.#periods.every((period) => period.hasToken(tenant))
   }
 
+  /** Whether any token still counts against a tenant's rates. */
   isCounting(tenant: string): boolean {
     return this.#periods.some((period) => period.countOf(tenant) > 0)
   }
@@ -115,8 +116,8 @@ export class Rates {
     for (const period of this.#periods) period.spend(token)
   }
 
-  /** Counts a token that another dispatcher has granted. */
-  inherit([tenant, at]: SpentToken): void {
+  /** Counts a token that was spent under an earlier dispatcher. */
+  adopt([tenant, at]: SpentToken): void {
     this.grant(tenant)
     this.spend([tenant, Math.min(at, steadyTime())])
   }

@@ -3,49 +3,47 @@ import { compareRanks, type Rank, type SlotRequest } from '../format/slot-reques
 /** Comes before every request. */
 export const FIRST_RANK: Rank = { priority: Infinity, ticket: 0, key: '' }
 
-/** The first requests of one tenant, in order. The others are only in the store. */
-export class Line {
+/** The first requests of one tenant, sorted by rank. Its further requests are only in the store. */
+export class TenantQueue {
   readonly tenant: string
   readonly waiting: SlotRequest[] = []
-  /** The number of its slots that are held. */
-  held = 0
-  /** When it last got a slot, by `performance.now()`. */
-  heldAt: number | undefined
-  /** Set once no replica of 0.5.0 can hand out its slots, to the id of that fence. */
-  fence: string | undefined
-  /** The requests of all lines, by id. */
+  /** `ActiveSlots` updates this count and `lastGrantAt`. */
+  activeSlots = 0
+  /** When the tenant last got a slot, by `performance.now()`. */
+  lastGrantAt: number | undefined
+  /** The waiting requests of all tenants, by id. Their queues share this map. */
   readonly #index: Map<string, SlotRequest>
   /** The store may have further requests from this rank on. */
-  #bound: Rank | undefined
-  /** The first rank that was left out since the last read has begun. That read may lack it. */
-  #leftOut: Rank | undefined
+  #unreadFrom: Rank | undefined
+  /** The first rank that was dropped since the last read began. That read may be too old to include it. */
+  #droppedFrom: Rank | undefined
 
   constructor(tenant: string, index: Map<string, SlotRequest>) {
     this.tenant = tenant
     this.#index = index
   }
 
-  get hasMore(): boolean {
-    return this.#bound !== undefined
+  get hasMoreInStore(): boolean {
+    return this.#unreadFrom !== undefined
   }
 
-  /** Whether it waits for its fence, or for a read of its first requests. */
-  get isOpening(): boolean {
-    return this.fence === undefined || (this.waiting.length === 0 && this.hasMore)
+  /** Whether the tenant's next request must first be read from the store. */
+  get isAwaitingRead(): boolean {
+    return this.waiting.length === 0 && this.hasMoreInStore
   }
 
   get isIdle(): boolean {
-    return this.held === 0 && this.waiting.length === 0 && !this.hasMore
+    return this.activeSlots === 0 && this.waiting.length === 0 && !this.hasMoreInStore
   }
 
   /** Keeps a request if it is among the first `capacity`. */
   add(request: SlotRequest, capacity: number): void {
     const { waiting } = this
     if (this.#index.has(request.id)) return
-    if (this.#bound !== undefined && compareRanks(request, this.#bound) >= 0) return this.cutAt(request)
+    if (this.#unreadFrom !== undefined && compareRanks(request, this.#unreadFrom) >= 0) return this.dropFrom(request)
     waiting.splice(this.#countBefore(request), 0, request)
     this.#index.set(request.id, request)
-    if (waiting.length > capacity) this.cutAt(waiting[capacity]!)
+    if (waiting.length > capacity) this.dropFrom(waiting[capacity]!)
   }
 
   remove(request: SlotRequest): void {
@@ -55,21 +53,21 @@ export class Line {
     this.#index.delete(request.id)
   }
 
-  /** Leaves the requests from this rank on to a later read. */
-  cutAt(rank: Rank): void {
-    this.#bound = earlier(rank, this.#bound)
-    this.#leftOut = earlier(rank, this.#leftOut)
+  /** Drops the requests from this rank on from memory. A later read finds them again. */
+  dropFrom(rank: Rank): void {
+    this.#unreadFrom = earlier(rank, this.#unreadFrom)
+    this.#droppedFrom = earlier(rank, this.#droppedFrom)
     for (const { id } of this.waiting.splice(this.#countBefore(rank))) this.#index.delete(id)
   }
 
   beginRead(): void {
-    this.#leftOut = undefined
+    this.#droppedFrom = undefined
   }
 
-  /** Takes the first requests in the store. @param next the one after them, if any */
+  /** Adds the tenant's first requests in the store. @param next the first request that the read has left out, if any */
   endRead(found: readonly SlotRequest[], next: Rank | undefined): void {
-    this.#bound = this.#leftOut
-    if (next !== undefined) this.cutAt(next)
+    this.#unreadFrom = this.#droppedFrom
+    if (next !== undefined) this.dropFrom(next)
     for (const request of found) this.add(request, Infinity)
   }
 

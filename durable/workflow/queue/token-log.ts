@@ -1,12 +1,11 @@
-// The spent tokens that a dispatcher stores for its successor. Times in the store are by the store's clock, so that the
-// clocks of the replicas do not matter. Those in memory are by `steadyTime`.
+// The spent tokens that a dispatcher stores for the next dispatcher. Stored times are by the store's clock, so that the
+// clocks of the replicas do not matter. Times in memory are by `steadyTime`.
 import { isClockFaked, wallTime } from '../../../node/scopes/clock.ts'
 import { fromBytes, pathOf } from '../../store/format.ts'
 import { unpackCall } from '../../store/stored-call.ts'
 import { pageName } from '../../store/timer-names.ts'
+import { type SpentToken, type StoredWindow, WINDOW_KEY } from '../format/queue-state.ts'
 import type { QueueContext } from './queue-context.ts'
-import { WINDOW_KEY } from '../format/queue-state.ts'
-import type { SpentToken, StoredWindow } from '../format/queue-state.ts'
 import { steadyTime } from './rates.ts'
 
 /** The tail moves to a page at this length, so that a write costs the same at any rate. */
@@ -21,7 +20,7 @@ export class TokenLog {
   /** The time of each page's newest token. */
   #pages: number[] = []
   #tail: SpentToken[] = []
-  /** The store's clock is ahead by an amount between these. Each use takes the one that makes a token count longer. */
+  /** Bounds on how far the store's clock is ahead. Each conversion uses the bound that makes a token count longer. */
   #offset = { least: 0, most: 0 }
   #comparedAt = -Infinity
 
@@ -33,7 +32,7 @@ export class TokenLog {
     this.#tail.push(token)
   }
 
-  /** Goes on with a predecessor's log, and returns its tokens. @throws StoreFailed */
+  /** Continues the previous dispatcher's log, and returns its tokens. @throws StoreFailed */
   async open({ firstPage, endPage, tail }: StoredLog): Promise<SpentToken[]> {
     await this.compareClocks()
     const now = steadyTime()
@@ -46,7 +45,7 @@ export class TokenLog {
     return [...pages.flat(), ...this.#tail]
   }
 
-  /** @throws StoreFailed */
+  /** Measures the offset of the store's clock, unless the last measurement is recent. @throws StoreFailed */
   async compareClocks(): Promise<void> {
     if (performance.now() - this.#comparedAt < COMPARE_CLOCKS_MS) return
     const before = steadyTime()
@@ -55,7 +54,7 @@ export class TokenLog {
     this.#comparedAt = performance.now()
   }
 
-  /** Drops what is older than the period, and returns what the next write must store. */
+  /** Drops the tokens that are older than the period, and returns what the next write must store. */
   advance(periodMs: number): { readonly log: StoredLog; readonly page: SpentToken[] | undefined } {
     const oldest = steadyTime() - periodMs
     const kept = this.#pages.findIndex((at) => at > oldest)
@@ -71,7 +70,7 @@ export class TokenLog {
   async #readPage(index: number): Promise<SpentToken[]> {
     const { calls, kind } = this.#context
     const page = await calls.loadTimer({ path: pathOf(kind().name, WINDOW_KEY), name: pageName(index) })
-    // A yet later dispatcher has deleted it, so this one will hand out nothing.
+    // Only a newer dispatcher can have deleted the page. This dispatcher then grants nothing, and needs no tokens.
     return page === undefined ? [] : (unpackCall(fromBytes(page.body)).args as SpentToken[])
   }
 }

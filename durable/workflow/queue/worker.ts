@@ -5,24 +5,23 @@ import { StoreFailed } from '../../store/store.ts'
 import { readArguments } from '../format/journal.ts'
 import { describeRun, refOf, type RunRef } from '../format/local-calls.ts'
 import { type Run, slotOf, waitsOf } from '../format/run.ts'
-import type { TokenGrant } from '../format/slot-request.ts'
+import { isUncounted, needsToken, type TokenGrant } from '../format/slot-request.ts'
 import type { Report, Take } from './hints.ts'
 import { type Placement, placementOf, SHARED_PLACEMENT } from '../format/placement.ts'
 import type { QueueContext } from './queue-context.ts'
-import { isUncounted, needsToken } from '../format/slot-request.ts'
 
 interface WorkerHost {
   readonly isStopping: () => boolean
   readonly isPaused: (tenant?: string) => boolean
-  /** Whether a run's function is at work here. */
+  /** Whether this replica is executing a run's function. */
   readonly isActive: (path: string) => boolean
   readonly report: (report: Report, mayWait?: boolean) => void
 }
 
-interface Slot {
+interface TakenSlot {
   readonly id: string
   grant: TokenGrant
-  /** The id that the run had when it spent its token. A restart changes that. */
+  /** The run's id when it spent the token. A restart gives the run a new id, and so needs a new token. */
   spentBy?: string
 }
 
@@ -30,41 +29,47 @@ export class Worker {
   readonly #context: QueueContext
   readonly #host: WorkerHost
   /** By path. */
-  readonly #slots = new Map<string, Slot>()
+  readonly #slots = new Map<string, TakenSlot>()
+  /** The number of slots whose `$take` has not committed yet. */
   #taking = 0
   /** The paths of the runs that are running here without a slot, or are about to. */
-  readonly #direct = new Set<string>()
-  /** Set from being full until being half empty, so that new runs do not overtake the queued ones for ever. */
-  #isCrowded = false
-  #reportedRoom = Infinity
+  readonly #withoutSlot = new Set<string>()
+  /** Set when the replica is full, until it is half empty. Otherwise new runs could overtake the queued runs for ever. */
+  #isSaturated = false
+  #announcedCapacity = Infinity
 
   constructor(context: QueueContext, host: WorkerHost) {
     this.#context = context
     this.#host = host
   }
 
-  /** Returns the number of slots that this replica can hold, and reports when that grows. */
-  announceRoom(): number {
-    this.#reportedRoom = this.#room
-    return this.#reportedRoom
+  /** Returns the number of slots that this replica can hold. When the capacity grows beyond that, a `room` hint follows. */
+  announceCapacity(): number {
+    this.#announcedCapacity = this.#capacity
+    return this.#announcedCapacity
   }
 
-  /** Lets a run go on here without the queue, if its workflow has no limits and there is room. */
+  /** Lets a run bypass the queue, if its workflow has no limits and no pause, and this replica is not full. */
   admit(path: string): boolean {
     const { limits, perReplica } = this.#context.kind().workflow!
     if (limits !== undefined || this.#host.isPaused()) return false
-    if (this.#direct.has(path)) return true
-    const running = this.#direct.size + this.#slots.size + this.#taking
-    this.#isCrowded = running >= (this.#isCrowded ? perReplica / 2 : perReplica)
-    if (!this.#isCrowded) this.#direct.add(path)
-    return !this.#isCrowded
+    if (this.#withoutSlot.has(path)) return true
+    const running = this.#withoutSlot.size + this.#slots.size + this.#taking
+    this.#isSaturated = running >= (this.#isSaturated ? perReplica / 2 : perReplica)
+    if (!this.#isSaturated) this.#withoutSlot.add(path)
+    return !this.#isSaturated
   }
 
-  /** Takes a slot for a run, or returns it. @throws StoreFailed */
-  async take([, key, id, grant, assumedRoom]: Take): Promise<void> {
+  /**
+   * Commits `$take` for a granted slot. Frees the slot instead if the request is gone, or if this replica is full because
+   * its capacity has shrunk.
+   *
+   * @throws StoreFailed
+   */
+  async take([, key, id, grant, assumedCapacity]: Take): Promise<void> {
     const { calls, kind } = this.#context
     const ref = refOf(kind(), key)
-    const isFull = assumedRoom > this.#room && this.#slots.size + this.#taking >= this.#room
+    const isFull = assumedCapacity > this.#capacity && this.#slots.size + this.#taking >= this.#capacity
     if (isFull) {
       await calls.callOnce(ref, '$revoke', id)
       return this.#host.report(['free', id, true])
@@ -100,11 +105,12 @@ export class Worker {
 
   onSlotTaken(path: string, id: string, grant: TokenGrant): void {
     this.#slots.set(path, { id, grant })
-    // It only shortens the window. If no other hint follows, the dispatcher reads the row.
+    // This hint only lets the dispatcher drop the grant from its stored list sooner, so it waits for another hint.
+    // If none follows, the dispatcher reads the run's row.
     if (grant !== 'token') this.#host.report(['begun', id], true)
   }
 
-  /** Reports that a running run has given its slot back. One that has only begun to wait keeps no token. */
+  /** Reports that a running run has given its slot back. An unspent token is refunded if the run was cancelled, or will ask again. */
   reportRelease(path: string, id: string, run: Run): void {
     const slot = this.#slots.get(path)
     const hasToken = slot?.id === id && slot.grant === 'token'
@@ -113,30 +119,30 @@ export class Worker {
     this.#host.report(['free', id, hasToken && hasDoneNothing])
   }
 
-  /** Takes a row that this replica has committed. */
-  onCommit(path: string, isDirect: boolean): void {
-    if (isDirect) this.#direct.add(path)
-    else this.#dropDirect(path)
+  /** Updates the count of runs without a slot, after this replica has committed a run's row. */
+  onCommit(path: string, runsHereWithoutSlot: boolean): void {
+    if (runsHereWithoutSlot) this.#withoutSlot.add(path)
+    else this.#dropWithoutSlot(path)
   }
 
-  /** Forgets a run that is not at work here after all. */
+  /** Stops counting a run unless this replica is executing it. */
   forgetIfInactive(path: string): void {
     if (this.#host.isActive(path)) return
     this.#slots.delete(path)
-    this.#dropDirect(path)
+    this.#dropWithoutSlot(path)
   }
 
-  /** Forgets the runs that another replica has ended or taken. */
+  /** Stops counting the runs that another replica has ended or taken over. */
   prune(): void {
-    for (const path of [...this.#direct, ...this.#slots.keys()]) this.forgetIfInactive(path)
+    for (const path of [...this.#withoutSlot, ...this.#slots.keys()]) this.forgetIfInactive(path)
   }
 
-  get #room(): number {
-    return this.#host.isStopping() ? 0 : Math.max(0, this.#context.kind().workflow!.perReplica - this.#direct.size)
+  get #capacity(): number {
+    return this.#host.isStopping() ? 0 : Math.max(0, this.#context.kind().workflow!.perReplica - this.#withoutSlot.size)
   }
 
-  #dropDirect(path: string): void {
-    if (this.#direct.delete(path) && this.#room > this.#reportedRoom) this.#host.report(['room'])
+  #dropWithoutSlot(path: string): void {
+    if (this.#withoutSlot.delete(path) && this.#capacity > this.#announcedCapacity) this.#host.report(['room'])
   }
 
   /** Applies this code's `by` and `priority` to a run that other code has queued. */
