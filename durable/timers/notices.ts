@@ -1,23 +1,22 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as v from '../../node/input/shapes.ts'
-import { isClockFaked, wallTime } from '../../node/scopes/clock.ts'
+import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Member } from '../../patterns/service/member.ts'
 import { refusesFunction } from '../../rpc/caller/refusals.ts'
-import { ask } from '../../rpc/functions/define-builtin.ts'
 import { ENTITY_TIMERS, type TimerNews, type TimerNotice } from '../kind/builtins.ts'
 import { ENTITY_POLL_MS } from '../kind/protocol.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
-import { NoticeSender, type Outbox } from '../routing/outbox.ts'
+import { Outbox } from '../routing/outbox.ts'
 import { fromBytes, STORE_PAGE } from '../store/format.ts'
 import { type FoundTimer, MAX_KEPT_BODY_BYTES } from './work.ts'
 
-/** Notices in each of the two queues for one replica of a kind. Beyond that, it is told to look in the store. @limit Internal */
+/** Notices in each of the two queues for one replica of a kind. Beyond that, the replica is told to look in the store. @limit Internal */
 const MAX_WAITING_NOTICES = 10_000
 /** A timer that has been due for longer is part of a backlog. */
 const BACKLOG_MS = 2 * ENTITY_POLL_MS
 
-/** One text that a store refuses would fail the load of many timers. */
+/** Texts are checked here, because a single text that the store refuses would fail the load of a whole batch of timers. */
 const TEXT = v.matching<string>(
   'text that a store can hold',
   (text) => typeof text === 'string' && text.length <= 2_048 && text.isWellFormed() && !text.includes('\0'),
@@ -37,22 +36,15 @@ const NEWS: v.Shape<TimerNews> = v.object({
   hasMissed: v.boolean,
 })
 
-/** The replicas in this process, by peer id. A fake clock does not wait for a connection, so they are then told directly. */
-export const localReplicas: Map<string, (peer: string, news: TimerNews) => Promise<void>> = new Map()
-
 /** @throws InvalidArgument */
 export function readNews(sent: unknown): TimerNews {
   return v.read(NEWS, sent, (why) => new InvalidArgument(`news of timers are malformed: ${why}`))
 }
 
 /** Tells one replica of a kind about its timers. */
-export class TimerOutbox implements Outbox {
-  readonly label: string
-  readonly #sender: NoticeSender
-  readonly #runtime: ActorRuntime
+export class TimerOutbox extends Outbox {
   readonly #kind: string
   readonly #replicas: KindReplicas
-  readonly #replica: Member
   /** By path, the first notice of each key that is on time. These leave first, so that a backlog delays no other key. */
   readonly #prompt = new Map<string, TimerNotice>()
   readonly #bulk: TimerNotice[] = []
@@ -60,23 +52,16 @@ export class TimerOutbox implements Outbox {
   #hasMissed = false
 
   constructor(runtime: ActorRuntime, kind: string, replicas: KindReplicas, replica: Member) {
-    this.label = `notices of timers for ${replica.record.name}`
-    this.#sender = new NoticeSender(runtime.scope, this)
-    this.#runtime = runtime
+    super(runtime, replica, 'notices of timers')
     this.#kind = kind
     this.#replicas = replicas
-    this.#replica = replica
   }
 
-  /** Set if the replica takes no notices, to the wall time at which that was found. */
-  get refusedAt(): number | undefined {
-    return this.#sender.refusedAt
-  }
-
-  get isEmpty(): boolean {
+  protected get isEmpty(): boolean {
     return this.#prompt.size + this.#bulk.length === 0 && !this.#hasPolled
   }
 
+  /** @param passed the peer ids of the replicas that cannot run the timer */
   tell({ path, name, id, due, error, body }: FoundTimer, passed: readonly string[]): void {
     const hasCall = error === '' && body !== undefined && body.length <= MAX_KEPT_BODY_BYTES
     const notice = { path, name, id, due, passed, ...(hasCall ? { call: fromBytes(body) } : {}) }
@@ -84,34 +69,31 @@ export class TimerOutbox implements Outbox {
     if (isPrompt && this.#prompt.size < MAX_WAITING_NOTICES) this.#prompt.set(path, notice)
     else if (this.#bulk.length < MAX_WAITING_NOTICES) this.#bulk.push(notice)
     else this.#hasMissed = true
-    this.#flush()
+    this.#probeAndFlush()
   }
 
   announcePoll(): void {
     if (this.refusedAt !== undefined) return
     this.#hasPolled = true
-    this.#flush()
+    this.#probeAndFlush()
   }
 
-  async sendNext(): Promise<boolean> {
-    const news = this.#take()
-    const local = isClockFaked() ? localReplicas.get(this.#replica.record.peerId) : undefined
-    if (local === undefined) return await ask(this.#replica.portal, ENTITY_TIMERS, news)
-    await local(this.#runtime.self.id, news)
-    return true
+  protected async sendNext(): Promise<void> {
+    const hasStore = await this.request(ENTITY_TIMERS, this.#take())
+    if (hasStore === false) this.refusedAt = wallTime()
   }
 
-  discard(error: unknown): void {
+  protected discard(error: unknown): void {
     this.#prompt.clear()
     this.#bulk.length = 0
     this.#hasMissed = true
-    if (!refusesFunction(error) && !this.#runtime.scope.cancelled) this.#replicas.probe(this.#replica)
+    if (!refusesFunction(error) && !this.runtime.scope.cancelled) this.#replicas.probe(this.replica)
   }
 
-  #flush(): void {
-    // A frozen replica loses its keys by the probe.
-    if (this.#sender.busyMs > ENTITY_POLL_MS / 2) this.#replicas.probe(this.#replica)
-    this.#sender.flush()
+  #probeAndFlush(): void {
+    // The replica may be frozen. If it does not answer the probe, its keys go to other replicas.
+    if (this.busyMs > ENTITY_POLL_MS / 2) this.#replicas.probe(this.replica)
+    this.flush()
   }
 
   #take(): TimerNews {

@@ -5,9 +5,10 @@ import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
-import type { TimerNews } from '../kind/builtins.ts'
+import { ENTITY_TIMERS, type TimerNews } from '../kind/builtins.ts'
 import { ENTITY_POLL_MS } from '../kind/protocol.ts'
 import type { Liveness } from '../routing/liveness.ts'
+import { receiveLocally } from '../routing/outbox.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { toBytes } from '../store/format.ts'
 import { RetryLog, storeTask } from '../store/retry-log.ts'
@@ -21,7 +22,6 @@ import { AttemptRecorder } from './attempt-recorder.ts'
 import { DueQueues } from './due-queues.ts'
 import { KeyRunner, type RunnerContext } from './key-runner.ts'
 import type { Limits } from './limits.ts'
-import { localReplicas } from './notices.ts'
 import { Owners } from './owners.ts'
 import { horizon, Scanner } from './scanner.ts'
 import { Swaps } from './swaps.ts'
@@ -98,9 +98,7 @@ export class Timers {
 
   /** Runs until the actor is cancelled. */
   start(): void {
-    const { scope, self } = this.#runtime
-    localReplicas.set(self.id, async (peer, news) => await scope.run(async () => await this.receive(peer, news)))
-    scope.onCancel(() => localReplicas.delete(self.id))
+    receiveLocally(this.#runtime, ENTITY_TIMERS, (peer, news) => this.receive(peer, news))
     this.#liveness.heartbeat.keepWhile(() => this.#context.turns.isAtWork)
     this.#scanner.start()
     this.#watchAttempts()

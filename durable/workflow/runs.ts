@@ -7,6 +7,7 @@ import type { Member } from '../../patterns/service/member.ts'
 import type { ChangeNotices } from '../feed/change-notices.ts'
 import type { Watches } from '../feed/watches.ts'
 import type { FieldUpkeep } from '../fields/upkeep.ts'
+import { ENTITY_QUEUE } from '../kind/builtins.ts'
 import type { Self } from '../kind/entity-types.ts'
 import { type Kind, kinds } from '../kind/kind.ts'
 import type { Refusal, Reply } from '../kind/protocol.ts'
@@ -14,8 +15,10 @@ import { isQueueKey } from '../kind/run-names.ts'
 import type { RunStatus } from '../kind/run-state.ts'
 import { isOnTrial } from '../kind/trial-variable.ts'
 import type { Liveness } from '../routing/liveness.ts'
+import { receiveLocally } from '../routing/outbox.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { isSameReplica, ownReplicaId, type ReplicaId } from '../routing/replica-id.ts'
+import { isOldReplica } from '../routing/replica-release.ts'
 import { splitPath } from '../store/format.ts'
 import { RetryLog, storeTask } from '../store/retry-log.ts'
 import type { StoreClock } from '../store/store-clock.ts'
@@ -30,7 +33,6 @@ import type { LoadTimer } from './format/journal.ts'
 import { decodeRun, LocalCalls, refOf, type RunRef } from './format/local-calls.ts'
 import type { Assignment } from './format/operation-types.ts'
 import { readQueueNews } from './queue/hints.ts'
-import { localReceivers } from './queue/queue-peers.ts'
 import { Queue } from './queue/queue.ts'
 import type { Worker } from './queue/worker.ts'
 import { RunFinder } from './format/run-finder.ts'
@@ -122,10 +124,8 @@ export class Runs implements RunHost {
   start(): void {
     const { runtime, directory, liveness, upkeeps } = this.#options
     const workflows = [...upkeeps.keys()]
-    const { scope, self } = runtime
-    localReceivers.set(self.id, async (peer, news) => await scope.run(async () => await this.takeHints(peer, news)))
-    scope.onCancel(() => localReceivers.delete(self.id))
-    storeTask(scope, 'polling the queues', QUEUE_POLL_MS, () => this.#pollQueues()).wake()
+    receiveLocally(runtime, ENTITY_QUEUE, (peer, news) => this.takeHints(peer, news))
+    storeTask(runtime.scope, 'polling the queues', QUEUE_POLL_MS, () => this.#pollQueues()).wake()
     this.#sweeper.start()
     abortStepsWhenCutOff({ runtime, directory, liveness, drivers: this.drivers, workflows })
   }
@@ -189,7 +189,7 @@ export class Runs implements RunHost {
 
   isTooOld(kind: Kind, replica: ReplicaId, { version }: Run): boolean {
     const member = version && this.#candidates(kind).find(({ record }) => isSameReplica(record, replica))
-    if (member === undefined || !this.#options.notices.isOld(member)) return false
+    if (member === undefined || !isOldReplica(member)) return false
     const name = showActor({ name: member.record.name, id: replica.peerId })
     warnRarely(this, 'store', `${name} refuses the runs of ${kind.name} that use features of 0.6.0: upgrade it`)
     return true

@@ -54,7 +54,7 @@ export class ActiveSlots {
     const canReplay = ({ record }: Member): boolean => !request.misfits.includes(record.peerId)
     const withRoom = workers.filter((worker) => loadOf(worker) < capacityOf(worker))
     if (withRoom.length === 0) return undefined
-    // A run that canReplay only full replicas waits at one of them, and so holds up no other.
+    // A run that only full workers can replay goes to one of them, so that it does not hold up the requests behind it.
     const candidates = [withRoom.filter(canReplay), workers.filter(canReplay)].find(({ length }) => length > 0) ?? withRoom
     const leastLoaded = candidates.reduce((a, b) => (loadOf(b) < loadOf(a) ? b : a))
     const owner = choose(workers, request.key)!

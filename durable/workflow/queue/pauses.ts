@@ -4,6 +4,7 @@ import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { InvalidArgument, showActor } from '../../../node/errors/errors.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import type { Member } from '../../../patterns/service/member.ts'
+import { isOldReplica } from '../../routing/replica-release.ts'
 import type { Receipt } from '../../transaction/call.ts'
 import { refOf } from '../format/local-calls.ts'
 import { tenantKey } from '../format/placement.ts'
@@ -52,7 +53,7 @@ export class Pauses {
 
   /** Returns a replica of a release before 0.6.0, if there is any. Such a replica would ignore a pause. */
   async findOldReplica(): Promise<Member | undefined> {
-    return (await this.#tellAll()).find((replica) => this.#context.peers.isOld(replica))
+    return (await this.#tellAll()).find(isOldReplica)
   }
 
   /** Pauses a tenant, or the whole workflow. @throws InvalidArgument, LimitExceeded, StoreFailed */

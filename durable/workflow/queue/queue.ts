@@ -18,6 +18,7 @@ import { ENTITY_POLL_MS } from '../../kind/protocol.ts'
 import { QUEUE_PREFIX } from '../../kind/run-names.ts'
 import type { Heartbeat } from '../../routing/heartbeat.ts'
 import type { KindReplicas } from '../../routing/kind-replicas.ts'
+import { isOldReplica } from '../../routing/replica-release.ts'
 import { pathOf } from '../../store/format.ts'
 import { RetryLog, storeTask } from '../../store/retry-log.ts'
 import { type QueueState, WINDOW_KEY } from '../format/queue-state.ts'
@@ -151,7 +152,7 @@ export class Queue {
   async poll(stamp: string | undefined): Promise<void> {
     const elected = this.#refreshElection()
     // Beside old replicas, the dispatcher may not be the poller of timers. Nothing else would then notice its silence.
-    if (elected !== undefined && this.#peers.all.some((one) => this.#peers.isOld(one))) this.#peers.probe(elected)
+    if (elected !== undefined && this.#peers.all.some(isOldReplica)) this.#peers.probe(elected)
     this.worker.prune()
     if (stamp === undefined || stamp !== this.#polledStamp) {
       await this.pauses.read()

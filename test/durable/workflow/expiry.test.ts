@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import type { StoreWrite } from '../../../durable/store/store.ts'
 import { packCall } from '../../../durable/store/stored-call.ts'
-import { localReplicas } from '../../../durable/timers/notices.ts'
+import { localReceivers } from '../../../durable/routing/outbox.ts'
 import { StoreFailed } from '../../../index.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -93,8 +93,8 @@ test("a notice that gives a run's timer another call is checked against the stor
   const { path, name, id } = timers[0]!
   const notice = { path, name, id, due: 0, passed: [], call: packCall({ name: 'start', args: [2], version: 0 }) }
   using swap = vi.spyOn(store, 'swapTimers')
-  const [receive] = localReplicas.values()
-  await receive!('peer', { kind: 'kept', timers: [notice], hasPolled: false, hasMissed: false })
+  const [, receive] = localReceivers.entries().find(([key]) => key.startsWith('entityTimers'))!
+  await receive('peer', { kind: 'kept', timers: [notice], hasPolled: false, hasMissed: false })
   await expect.poll(() => swap.mock.settledResults).toEqual([{ type: 'fulfilled', value: [] }])
   expect(await store.due(['kept'], Number.MAX_SAFE_INTEGER)).toEqual(timers)
 })
