@@ -1,4 +1,4 @@
-// Sends the starts of `startMany`. A batch is only their first attempt: a start that it leaves open goes on as a single call.
+// Sends the starts of `startMany`. A batch is only their first attempt: a start without an answer is repeated as a single call.
 import { InvalidArgument, RemoteActorError, StartsFailed } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
@@ -17,7 +17,7 @@ import { loadClient } from './handle.ts'
 import { explainOldReplica } from './run-handle.ts'
 import type { ListedStart, StartList } from './start-list.ts'
 
-/** How a start's attempt in a batch has ended. After null, it may have committed. */
+/** How a start's attempt in a batch has ended. Null means that the answer was lost, so the start may have committed. */
 type Outcome = Reply | null | 'unsent'
 
 interface Pending {
@@ -51,7 +51,7 @@ export class StartSender {
 class Batch {
   readonly #client: EntityClient
   readonly #workflow: string
-  /** Whether the runs go one at a time. One replica then gets all starts, because a slow one's share would be overtaken. */
+  /** Whether the runs go one at a time. One replica then gets all starts, because the starts at a slow replica would be overtaken. */
   readonly #isSerial: boolean
   readonly #mode: StartMode | undefined
   readonly #name: string
@@ -59,7 +59,7 @@ class Batch {
   readonly #pending: Pending[] = []
   /** The receipts must outlast the batch, and then a single call. */
   readonly #expires = Math.ceil(wallTime() + 2 * ENTITY_CALL_MS + 1)
-  /** The starts of a step or of an entity's function need ids, so that its next attempt gets the same results. */
+  /** Starts inside a step or an entity's function are not batched. They need ids, so that a repeat gets the same results. */
   readonly #isNested = Turn.current() !== undefined
 
   constructor(client: EntityClient, kind: Kind, mode: StartMode | undefined) {
@@ -72,7 +72,7 @@ class Batch {
     this.#functionId = `${kind.name}#${this.#name}`
   }
 
-  /** Resolves when the start has its result, which needs {@link send}. */
+  /** Resolves when the start has its result. Call {@link send} after adding all starts. */
   async add(start: ListedStart): Promise<void> {
     const args = decode(start.encodedArgs) as unknown[]
     if (this.#mode !== undefined) args.unshift(this.#mode)
@@ -137,7 +137,7 @@ class Batch {
       // Releases before 0.7.0 take a batch for a malformed envelope.
       const isOld = error instanceof RemoteActorError && error.cause instanceof InvalidArgument
       if (isOld) replica.refused(purpose)
-      // The single calls meet the error again if it lasts.
+      // If the error lasts, each start's single call reports it.
       return group.map(() => (isOld || wasRefused(error) ? 'unsent' : null))
     }
   }

@@ -1,8 +1,7 @@
-// Stores an actor's starts as sends while their workflow has no replica. It runs each as a transaction on the run's row, with
+// Stores an actor's starts as sends while their workflow has no replica. Each start is a transaction on the run's row, with
 // the receipts that a replica would write. So a start commits once, also if its last replica has died while serving it.
-// In PostgreSQL, a start whose order matters is stored as a request instead, behind those of applications' transactions.
+// In PostgreSQL, a start whose order matters is stored as a request instead, behind the requests of SQL transactions.
 import { areaLog } from '../../node/actor/log.ts'
-import { setNewest } from '../../node/async/bounded.ts'
 import { RemoteActorError } from '../../node/errors/errors.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
@@ -12,10 +11,10 @@ import type { Self } from '../kind/entity-types.ts'
 import { Kind } from '../kind/kind.ts'
 import type { Envelope, Reply } from '../kind/protocol.ts'
 import { checkRootKey } from '../kind/run-names.ts'
-import type { StartMode, StartOrder } from '../kind/run-requests.ts'
+import type { StartMode } from '../kind/run-requests.ts'
 import { hasEnded } from '../kind/run-state.ts'
 import { modeOf, readStartOptions, startCall } from '../kind/start-options.ts'
-import { nextTicket } from '../kind/start-order.ts'
+import { packOrder, StoredChain } from '../kind/start-order.ts'
 import type { RunStartOptions } from '../kind/workflow-types.ts'
 import { numberAfter, type StoredInbox } from '../store/inbox.ts'
 import { schemaOf } from '../store/migrations.ts'
@@ -31,8 +30,6 @@ import { never } from '../workflow/replay/effects.ts'
 import { encodeValue } from '../workflow/format/journal.ts'
 import { asRun, clearRun, isInUse, isStarted, newRun, type Run } from '../workflow/format/run.ts'
 import { startOf } from '../workflow/read/stored-start.ts'
-
-const REMEMBERED_DUPLICATES = 1_000
 
 interface StartAttempt {
   readonly kind: Kind
@@ -50,9 +47,9 @@ interface Opened {
   readonly findRequests: ((path: string) => Promise<Requests>) | undefined
 }
 
-/** What waits for one run in the store's inbox. */
+/** The requests that wait for one run in the store's inbox. */
 interface Requests {
-  /** The name of the last. */
+  /** The name of the last request. */
   readonly last: string | undefined
   readonly hasStart: boolean
 }
@@ -61,17 +58,14 @@ export class StoredStarts {
   readonly #runtime: ActorRuntime
   readonly #url: string
   readonly #standIns = new WeakMap<Kind, Kind>()
-  /** By workflow. However old that start is, it may still be in the store, and arrive together with the next. */
-  readonly #lastTickets = new Map<string, number>()
-  /** By ticket, the predecessor of each duplicate. No dispatcher will see those tickets. */
-  readonly #duplicates = new Map<number, number | undefined>()
+  readonly #chain = new StoredChain()
   #opening: Promise<Opened> | undefined
 
   constructor(runtime: ActorRuntime, url: string) {
     this.#runtime = runtime
     this.#url = url
     runtime.atEnd(async () => {
-      // The starts have reported a failure to open it.
+      // If the store could not be opened, the starts have already reported that.
       const opened = await this.#opening?.catch(() => undefined)
       await opened?.store[Symbol.asyncDispose]()
     })
@@ -94,7 +88,7 @@ export class StoredStarts {
       const checked = await withCheckedArguments(call)
       const requests = findRequests && (await untilCancelled(scope, findRequests(call.path).catch(storeRefusal)))
       if (requests !== undefined && 'code' in requests) return requests
-      // A duplicate that has first passed for new would be named as the next start's predecessor.
+      // The row is loaded first. Otherwise a duplicate could at first seem new, and become the next start's `previous`.
       return await calls.serve({ ...checked, args: [requests, ...checked.args] }, false)
     } catch (error) {
       scope.throwIfCancelled()
@@ -142,34 +136,29 @@ export class StoredStarts {
     mode: StartMode | undefined,
   ): boolean {
     checkRootKey(self.key)
-    const [ticket, after] = this.#orderOf(kind, self)
+    const times = this.#chain.timesOf(kind.name, Transaction.startOrderOf(self), self.now)
     const replaces = mode?.replace === true
     // Calls do not wait for a send, so a signal or a read would still find the old run.
     if (replaces && requests === undefined && isReplaceable(asRun(self.state))) clearRun(self)
     const run = asRun(self.state)
     if (!replaces && (isStarted(run) || requests?.hasStart === true)) {
-      setNewest(this.#duplicates, ticket, after, REMEMBERED_DUPLICATES)
+      this.#chain.recordDuplicate(times)
       return false
     }
     checkStart(kind, args)
     const isRequest = requests !== undefined && (replaces || requests.last !== undefined)
-    // A request that replaces nothing would pass for its own duplicate.
+    // A request without `replace` must not set the mark, or the replica would drop that request as a duplicate.
     if (run.status === 'new' && (replaces || !isRequest)) run.isStarting = true
-    if (kind.workflow!.limits !== undefined) this.#lastTickets.set(kind.name, ticket)
-    const origin = { trace: currentTracing()?.trace, order: [ticket, after] as const }
+    if (kind.workflow!.limits !== undefined) this.#chain.recordStored(kind.name, times)
+    const origin = { trace: currentTracing()?.trace, order: packOrder(times) }
     if (isRequest) {
       const payload = encodeValue({ type: 'start', args, mode, origin }, `the start of ${kind.name}`)
-      Transaction.addRequest(self, numberAfter(requests.last, newId()), [ticket, payload])
+      Transaction.addRequest(self, numberAfter(requests.last, newId()), [times.at, payload])
     } else {
       const send = Transaction.sendTo(self, kind.name, self.key, startCall(args, origin, mode))
       if (replaces && run.begunAt === undefined) run.replacingSend = send
     }
     return true
-  }
-
-  #orderOf({ name }: Kind, self: Self<unknown>): StartOrder {
-    const [ticket, after = this.#lastTickets.get(name)] = Transaction.startOrderOf(self) ?? [nextTicket(self.now)]
-    return [ticket, after !== undefined && this.#duplicates.has(after) ? this.#duplicates.get(after) : after]
   }
 }
 
@@ -186,7 +175,7 @@ function requestFinder(inbox: StoredInbox): (path: string) => Promise<Requests> 
   }
 }
 
-/** There is no replica to tell or to wait for. The first one computes the rows' fields. */
+/** Runs transactions without a replica, so the hooks do nothing. The first replica to start computes the rows' fields. */
 function callsOn(store: Store): Calls {
   return new Calls({
     store,

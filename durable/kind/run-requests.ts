@@ -1,4 +1,4 @@
-// The messages that start and stop a run. Entities send them too, so they lie below workflow/, which has the others.
+// The messages that start and stop a run. Entities send them too, so they are declared below workflow/.
 
 /** The fields of a `Cancelled`. */
 export interface Cancel {
@@ -17,15 +17,15 @@ export interface Parent {
   readonly generation?: number
 }
 
-/** A start's place among those of its caller. Tickets are microseconds since 1970. `after` is that of the previous start. */
-export type StartOrder = readonly [ticket: number, after?: number | undefined]
+/** A start's place among its caller's starts, as it is sent and stored. start-order.ts packs and unpacks it, and has the rules. */
+export type StartOrder = readonly [at: number, previous?: number | undefined]
 
 /** What a run inherits from whoever starts it. */
 export interface Origin {
   readonly user?: string | undefined
   readonly trace?: string | undefined
   readonly parent?: Parent
-  /** Release 0.5.0 ignores it. */
+  /** Release 0.5.0 ignores this field. */
   readonly order?: StartOrder | undefined
 }
 
@@ -54,8 +54,8 @@ export type StopMode = 'cancel' | 'kill'
 export interface RunRequests {
   /** From a parent or an entity: starts the run. */
   $begin: (args: readonly unknown[], origin: Origin) => void
-  /** The same with options. A replica of release 0.5.0 lacks this function, and so leaves the send to a newer one. */
+  /** Like `$begin`, with options. A replica of release 0.5.0 lacks this function, and leaves the send to a newer replica. */
   $beginWith: (args: readonly unknown[], origin: Origin, mode: StartMode) => void
-  /** From a parent, an entity or an operator: cancels or kills the run. An entity adds a ticket, as for a start. */
-  $stop: (how: StopMode, reason: Cancel, parent?: Parent, ticket?: number) => void
+  /** From a parent, an entity or an operator: cancels or kills the run. An entity adds the time of its request. */
+  $stop: (how: StopMode, reason: Cancel, parent?: Parent, atMicros?: number) => void
 }

@@ -1,47 +1,47 @@
 import { evictOldest } from '../../node/async/bounded.ts'
 import { kinds } from '../kind/kind.ts'
 import type { StartMode, StartOrder } from '../kind/run-requests.ts'
-import { nextTicket } from '../kind/start-order.ts'
+import { nextTicket, packOrder } from '../kind/start-order.ts'
 import type { Row } from './cache.ts'
 
-/** The rows whose last starts a replica remembers. The next start of another row waits for none. */
+/** The rows whose last starts a replica remembers. A forgotten row's next start names no previous start. */
 const REMEMBERED_SENDERS = 1_000
 
-/** The last ticket that a row has sent to each workflow. */
-type Tickets = ReadonlyMap<string, number>
+/** By workflow, the time of the last start that a row has sent. */
+type LastStarts = ReadonlyMap<string, number>
 
-/** Of rows in use, whose writes may be pending. A refused write replaces the row, and so forgets them. */
-const pendingTickets = new WeakMap<Row, Tickets>()
+/** The last starts of rows whose writes may be pending. A refused write replaces the `Row` object, which drops its entry. */
+const pendingStarts = new WeakMap<Row, LastStarts>()
 /** By replica and path. */
-const committedTickets = new WeakMap<object, Map<string, Tickets>>()
+const committedStarts = new WeakMap<object, Map<string, LastStarts>>()
 
-/** Orders the starts that one transaction sends, after those of its row's earlier transactions. */
+/** Chains the starts that one transaction sends to the starts of its row's earlier transactions. See kind/start-order.ts. */
 export class SentStarts {
   readonly #path: string
   readonly #row: Row
-  readonly #committed: Map<string, Tickets>
+  readonly #committed: Map<string, LastStarts>
   readonly #last: Map<string, number>
 
   /** @param replica any object that only the transactions of one replica share */
   constructor(replica: object, path: string, row: Row) {
     this.#path = path
     this.#row = row
-    this.#committed = committedTickets.get(replica) ?? new Map<string, Tickets>()
-    committedTickets.set(replica, this.#committed)
-    this.#last = new Map(pendingTickets.get(row) ?? this.#committed.get(path))
+    this.#committed = committedStarts.get(replica) ?? new Map<string, LastStarts>()
+    committedStarts.set(replica, this.#committed)
+    this.#last = new Map(pendingStarts.get(row) ?? this.#committed.get(path))
   }
 
-  /** The next start's place. Without `limits`, only a start with options needs a ticket, which says when it was made. */
+  /** The next start's order. Without `limits`, only a start with options has an order, whose time `delayMs` and `replace` use. */
   next(workflow: string, mode: StartMode | undefined, now: number): StartOrder | undefined {
-    if (kinds.get(workflow)?.workflow?.limits === undefined) return mode && [nextTicket(now)]
-    const order = [nextTicket(now), this.#last.get(workflow)] as const
-    this.#last.set(workflow, order[0])
-    return order
+    if (kinds.get(workflow)?.workflow?.limits === undefined) return mode && packOrder({ at: nextTicket(now) })
+    const times = { at: nextTicket(now), previous: this.#last.get(workflow) }
+    this.#last.set(workflow, times.at)
+    return packOrder(times)
   }
 
-  /** Call it when the function has succeeded. No later start waits for one that was rolled back. */
+  /** Call it only when the function has succeeded, so that no later start waits for a start that was rolled back. */
   onReturned(): void {
-    pendingTickets.set(this.#row, this.#last)
+    pendingStarts.set(this.#row, this.#last)
   }
 
   onCommitted(): void {

@@ -16,6 +16,7 @@ import type { Member } from '../../../patterns/service/member.ts'
 import { kinds } from '../../kind/kind.ts'
 import { ENTITY_POLL_MS } from '../../kind/protocol.ts'
 import { QUEUE_PREFIX } from '../../kind/run-names.ts'
+import { unpackOrder } from '../../kind/start-order.ts'
 import type { Heartbeat } from '../../routing/heartbeat.ts'
 import type { KindReplicas } from '../../routing/kind-replicas.ts'
 import { isOldReplica } from '../../routing/replica-release.ts'
@@ -29,7 +30,7 @@ import { tenantsWithRow, waitForLastUnfence } from './old-release.ts'
 import { Pauses } from './pauses.ts'
 import type { QueueContext } from './queue-context.ts'
 import { QueuePeers } from './queue-peers.ts'
-import { StartSorter } from './start-sorter.ts'
+import { StartSorter, timesOf } from './start-sorter.ts'
 import { Worker } from './worker.ts'
 
 /** How often a queue is compared with the store, although no hint is known to be lost. @limit Internal */
@@ -202,7 +203,7 @@ export class Queue {
       case 'queued':
         return this.#enqueueInOrder(report[1])
       case 'passed':
-        return void this.#sorter.postpones(report[1])
+        return void this.#sorter.holdBack(unpackOrder(report[1]))
       case 'begun':
         return this.#dispatcherOrTakeOver()?.recordBegun(report[1])
       case 'free':
@@ -228,7 +229,7 @@ export class Queue {
   }
 
   #enqueueInOrder(request: SlotRequest): void {
-    if (!this.#sorter.postpones([request.ticket, request.after], request)) this.#enqueue(request)
+    if (!this.#sorter.holdBack(timesOf(request), request)) this.#enqueue(request)
   }
 
   #enqueue(request: SlotRequest): void {
@@ -268,7 +269,7 @@ export class Queue {
     return new Dispatcher(this.#context, {
       isPaused: (tenant) => this.pauses.has(tenant),
       capacityOf: (worker) => this.#capacityOf(worker),
-      holdBack: (request, queuedAt) => this.#sorter.postponesRead(request, queuedAt),
+      holdBack: (request, queuedAt) => this.#sorter.holdBackStored(request, queuedAt),
       send: (worker, take) => (this.#peers.isSelf(worker) ? this.#take(take) : this.#peers.tell(worker, take)),
       onDeposed: () => {
         this.#stopDispatcher()

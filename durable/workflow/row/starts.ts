@@ -1,14 +1,13 @@
-// The messages that start a run: at once, after a delay, or in place of an earlier one.
+// The messages that start a run: at once, after a delay, or in place of an earlier run.
 import { warnRarely } from '../../../node/actor/warn-rarely.ts'
 import { GreenroomError } from '../../../node/errors/errors.ts'
 import { isClockFaked } from '../../../node/scopes/clock.ts'
 import { currentTracing } from '../../../node/scopes/tracing.ts'
-import { ENTITY_CALL_MS } from '../../kind/protocol.ts'
 import { checkRootKey, operationId } from '../../kind/run-names.ts'
 import type { Origin, Parent, StartMode, StartOrder } from '../../kind/run-requests.ts'
 import { hasEnded } from '../../kind/run-state.ts'
 import { modeOf, readStartOptions } from '../../kind/start-options.ts'
-import { nextTicket, RECENT_START_MS } from '../../kind/start-order.ts'
+import { isFromWrongClock, nextTicket, orderAfterDelay, orderOfSend, orderOfSuccessor, requestedAtMicros, unpackOrder } from '../../kind/start-order.ts'
 import type { RunStartOptions } from '../../kind/workflow-types.ts'
 import { Transaction } from '../../transaction/transaction.ts'
 import { newId } from '../../transaction/turn.ts'
@@ -21,19 +20,17 @@ import type { RunRow } from './run-row.ts'
 import { clearRun, isInUse, isOpen, isStarted, RUN_SCOPE } from '../format/run.ts'
 import { loadSuccessorArguments, storeSuccessor } from './successor.ts'
 
-/** A call's ticket that is further from the replica's time is from a wrong clock, and is ignored. */
-const MAX_TICKET_OFFSET_MS = 2 * ENTITY_CALL_MS
 /** A delay is stored as a sleep. The code's own operations count from 1. */
 const DELAY_ID = operationId('start', 0)
 
 interface Start {
   readonly args: readonly unknown[]
   readonly origin: Origin
-  /** Set if a caller gets any error. Otherwise nobody could catch one, so it fails the run. */
+  /** Set if a caller waits, and gets any error. Otherwise nobody could catch an error, so the error fails the run. */
   readonly hasCaller: boolean
-  /** When the run may begin. Only a start with options has it. */
+  /** When the run may begin. Only a start with options has this time. */
   readonly dueAt?: number
-  /** Set if the run must wait for its timer, even if that is overdue. */
+  /** Set if the run must wait for its timer, even if `dueAt` has passed. */
   readonly hasDelay?: boolean
 }
 
@@ -53,7 +50,7 @@ export function begin(row: RunRow, args: readonly unknown[], origin: Origin, mod
     throw new GreenroomError('ENTITY_BUSY', 'a child of an earlier run with the same key has not ended yet')
   const order = origin.order && orderOfSend(origin.order, row.now)
   if (row.run.status === 'new' || mode?.replace === true)
-    apply(row, { args, origin: { ...origin, order }, hasCaller: false }, mode)
+    applyMode(row, { args, origin: { ...origin, order }, hasCaller: false }, mode)
   passUnlessQueued(row, order)
 }
 
@@ -90,57 +87,50 @@ function startForCaller(row: RunRow, args: readonly unknown[], mode: StartMode |
   const order = orderOfCall(row)
   const origin = { user: self.user, trace: currentTracing()?.trace, order }
   const isWanted = !isStarted(row.run) || mode?.replace === true
-  if (isWanted) apply(row, { args, origin, hasCaller: true }, mode)
+  if (isWanted) applyMode(row, { args, origin, hasCaller: true }, mode)
   passUnlessQueued(row, order)
   return isWanted
 }
 
 function orderOfCall({ self, kind, now }: RunRow): StartOrder | undefined {
   const sent = Transaction.startOrderOf(self)
-  if (sent === undefined || Math.abs(sent[0] / 1_000 - now) <= MAX_TICKET_OFFSET_MS) return sent
+  if (sent === undefined || !isFromWrongClock(sent, now)) return sent
   const cause = "their caller's clock is over a minute from this replica's: synchronise the clocks"
   if (!isClockFaked()) warnRarely(kind, 'store', `starts of '${kind.name}' may run out of order, because ${cause}`)
   return undefined
 }
 
-/** A send names its previous start however old that is, and the dispatcher may have forgotten it. Only a late send can overtake an old one. */
-function orderOfSend([ticket, after]: StartOrder, now: number): StartOrder {
-  const isLate = now - ticket / 1_000 > RECENT_START_MS
-  const isClose = after !== undefined && (ticket - after) / 1_000 < 2 * RECENT_START_MS
-  return isLate || isClose ? [ticket, after] : [ticket]
-}
-
-/** Lets the caller's next start go on if this one has not joined the queue. */
+/** The dispatcher keeps one caller's starts in order. If this start has queued nothing, tells it not to wait for this start. */
 export function passUnlessQueued(row: RunRow, order: StartOrder | undefined): void {
   if (order === undefined || row.definition.limits === undefined) return
   if (row.run.status !== 'queued' || row.run.order !== order) row.queue.report(['passed', order])
 }
 
-function apply(row: RunRow, given: Start, mode: StartMode | undefined): void {
+/** Applies `delayMs` and `replace`. A stored replacement is ignored if a newer replacement or cancel has overtaken it. */
+function applyMode(row: RunRow, given: Start, mode: StartMode | undefined): void {
   if (mode === undefined) return launch(row, given)
   const { origin, hasCaller } = given
-  const ticket = Math.min(origin.order?.[0] ?? Infinity, nextTicket(row.now))
-  const askedAt = hasCaller ? row.now : Math.min(row.now, Math.ceil(ticket / 1_000))
-  const order = mode.delayMs === 0 ? origin.order : ([ticket + 1_000 * mode.delayMs] as const)
-  const timed = { ...given, origin: { ...origin, order }, dueAt: askedAt + mode.delayMs, hasDelay: mode.delayMs > 0 }
-  const isOutdated = !hasCaller && ticket < (row.run.decidedAt ?? 0)
-  if (mode.replace && !isOutdated) replace(row, timed, ticket)
+  const atMicros = requestedAtMicros(origin.order, row.now)
+  const delayFrom = hasCaller ? row.now : Math.min(row.now, Math.ceil(atMicros / 1_000))
+  const order = mode.delayMs === 0 ? origin.order : orderAfterDelay(atMicros, mode.delayMs)
+  const timed = { ...given, origin: { ...origin, order }, dueAt: delayFrom + mode.delayMs, hasDelay: mode.delayMs > 0 }
+  const isOutdated = !hasCaller && atMicros < (row.run.decidedAt ?? 0)
+  if (mode.replace && !isOutdated) replace(row, timed, atMicros)
   else if (row.run.status === 'new') launch(row, timed)
 }
 
-function replace(row: RunRow, given: Required<Start>, ticket: number): void {
-  row.run.decidedAt = ticket
+function replace(row: RunRow, given: Required<Start>, atMicros: number): void {
+  row.run.decidedAt = atMicros
   if (isInUse(row.run)) return startAfterEnd(row, given)
   if (hasEnded(row.run)) clearRun(row.self)
-  // A cancel that was waiting for a start was meant for an earlier one.
+  // A cancel that was waiting for a start was meant for an earlier start.
   delete row.run.cancel
   launch(row, given)
 }
 
 function startAfterEnd(row: RunRow, { args, origin, dueAt, hasCaller }: Required<Start>): void {
   if (hasCaller) checkStart(row.kind, args)
-  // By then the dispatcher may have forgotten the caller's previous start.
-  const order = origin.order && ([origin.order[0]] as const)
+  const order = origin.order && orderOfSuccessor(origin.order)
   storeSuccessor(row, args, { origin: { ...origin, order }, dueAt })
 }
 
@@ -148,7 +138,7 @@ function startAfterEnd(row: RunRow, { args, origin, dueAt, hasCaller }: Required
 function launch(row: RunRow, { args, origin, hasCaller, dueAt, hasDelay }: Start): void {
   const { run, kind, now } = row
   const isNew = run.status === 'new'
-  const storedTicket = run.isStarting && origin.order?.[0]
+  const storedAtMicros = run.isStarting && origin.order && unpackOrder(origin.order).at
   open(row, origin)
   if (run.cancel !== undefined) return row.endCancelled(run.cancel)
   if (dueAt !== undefined) delay(row, dueAt)
@@ -162,7 +152,7 @@ function launch(row: RunRow, { args, origin, hasCaller, dueAt, hasDelay }: Start
   }
   if (dueAt === undefined || (dueAt <= now && hasDelay !== true)) row.wake()
   // The time for which a stored start has waited for a replica counts, so that the queue's age shows an outage.
-  if (storedTicket !== undefined) run.ticket = Math.min(run.ticket, storedTicket)
+  if (storedAtMicros !== undefined) run.ticket = Math.min(run.ticket, storedAtMicros)
 }
 
 function fail(row: RunRow, error: unknown): void {
@@ -185,7 +175,7 @@ function open(row: RunRow, { user, trace, parent, order }: Origin): void {
   if (run.isStarting) delete run.isStarting
 }
 
-/** Makes a run wait outside its queue. */
+/** Makes a run sleep before it is queued. */
 function delay(row: RunRow, until: number): void {
   row.suspend({ type: 'sleep', id: DELAY_ID, since: row.now, until, scopes: [RUN_SCOPE] })
   row.requireVersion()

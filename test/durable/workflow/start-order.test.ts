@@ -44,7 +44,7 @@ test.each<[string, () => Promise<unknown>]>([
   ["of an entity's calls that share commits", () => Promise.allSettled(MIXED.map((number) => send(number)))],
   ['of a nursery', () => round.get('1').start()],
 ])('starts %s keep their order over three replicas, and none waits for one that never comes', async (_, startAll) => {
-  const sorted = vi.spyOn(StartSorter.prototype, 'postpones')
+  const sorted = vi.spyOn(StartSorter.prototype, 'holdBack')
   onTestFinished(() => sorted.mockRestore())
   const { act } = await serve([turn, round, dealer], { count: 3 })
   // A queue that is still being opened would sort them in the store.
@@ -56,8 +56,8 @@ test.each<[string, () => Promise<unknown>]>([
   expect(begun).toEqual(NUMBERS)
 
   const orders = sorted.mock.calls.map(([order]) => order)
-  const tickets = new Set(orders.map(([ticket]) => ticket))
-  expect(orders.filter(([, after]) => after !== undefined && !tickets.has(after))).toEqual([])
+  const arrived = new Set(orders.map(({ at }) => at))
+  expect(orders.filter(({ previous }) => previous !== undefined && !arrived.has(previous))).toEqual([])
 })
 
 test('a list whose runs go one at a time keeps its order although a replica is slow', async () => {

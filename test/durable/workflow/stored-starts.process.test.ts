@@ -187,7 +187,7 @@ test.each([
   vi.spyOn(Queue.prototype, 'report').mockImplementation(function (this: Queue, hint) {
     report.call(this, losesHints && hint[0] === 'queued' ? ['missed'] : hint)
   })
-  const sorted = vi.spyOn(StartSorter.prototype, 'postpones')
+  const sorted = vi.spyOn(StartSorter.prototype, 'holdBack')
   await start('a')
   await eventually('the dispatcher has a later start', () => sorted.mock.calls.length > 0)
   await outlastWait()
