@@ -79,7 +79,8 @@ export class ChangeNotices {
   }
 
   #send(path: string, replica: Member): void {
-    const outbox = this.#outboxes.get(replica) ?? new ChangeOutbox(this.#runtime, replica, 'notices of changed entities')
+    const outbox =
+      this.#outboxes.get(replica) ?? new ChangeOutbox(this.#runtime, replica, 'notices of changed entities')
     this.#outboxes.set(replica, outbox)
     outbox.tell(path)
   }

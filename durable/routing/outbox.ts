@@ -15,7 +15,11 @@ type Receiver<News> = (peer: string, news: News) => Promise<void>
 export const localReceivers: Map<string, Receiver<unknown>> = new Map()
 
 /** Lets replicas in this process deliver a built-in's notices directly. A fake clock does not wait for a connection. */
-export function receiveLocally<B extends ValueBuiltin>({ scope, self }: ActorRuntime, builtin: B, receive: Receiver<ArgumentsOf<B>[0]>): void {
+export function receiveLocally<B extends ValueBuiltin>(
+  { scope, self }: ActorRuntime,
+  builtin: B,
+  receive: Receiver<ArgumentsOf<B>[0]>,
+): void {
   const key = `${builtin.name} ${self.id}`
   localReceivers.set(key, async (peer, news) => await scope.run(() => receive(peer, news as ArgumentsOf<B>[0])))
   scope.onCancel(() => localReceivers.delete(key))

@@ -55,7 +55,8 @@ export class ActiveSlots {
     const withRoom = workers.filter((worker) => loadOf(worker) < capacityOf(worker))
     if (withRoom.length === 0) return undefined
     // A run that only full workers can replay goes to one of them, so that it does not hold up the requests behind it.
-    const candidates = [withRoom.filter(canReplay), workers.filter(canReplay)].find(({ length }) => length > 0) ?? withRoom
+    const candidates =
+      [withRoom.filter(canReplay), workers.filter(canReplay)].find(({ length }) => length > 0) ?? withRoom
     const leastLoaded = candidates.reduce((a, b) => (loadOf(b) < loadOf(a) ? b : a))
     const owner = choose(workers, request.key)!
     const isSpread = this.#heldMs < SHORT_JOB_MS && this.byId.size >= MANY_JOBS * workers.length

@@ -155,7 +155,8 @@ export class Backlog {
   }
 
   #refillIfLow(queue: TenantQueue): void {
-    if (!queue.hasMoreInStore || queue.waiting.length > this.#refillSizeOf(queue) / 8 || this.#toRefill.has(queue)) return
+    if (!queue.hasMoreInStore || queue.waiting.length > this.#refillSizeOf(queue) / 8 || this.#toRefill.has(queue))
+      return
     this.#toRefill.add(queue)
     this.#refills.wake()
   }
@@ -223,7 +224,9 @@ export class Backlog {
         if (isWaiting(request)) read.push([request, run.wokenAt])
         if (read.length > count) break
       }
-      const found = read.slice(0, count).filter(([request, queuedAt]) => isWaiting(request) && !this.#listener.holdBack(request, queuedAt))
+      const found = read
+        .slice(0, count)
+        .filter(([request, queuedAt]) => isWaiting(request) && !this.#listener.holdBack(request, queuedAt))
       return use(
         found.map(([request]) => request),
         read[count]?.[0],

@@ -74,8 +74,12 @@ export class TenantFences {
   async removeIdle(): Promise<void> {
     const { calls, kind } = this.#context
     const { backlog, rates } = this.#options
-    const idle = backlog.queues.values().filter((queue) => queue.isIdle && this.has(queue) && !rates.isCounting(queue.tenant))
-    await Promise.all(idle.map((queue) => calls.callOnce(refOf(kind(), queue.tenant), '$unfence', this.#ids.get(queue)!)))
+    const idle = backlog.queues
+      .values()
+      .filter((queue) => queue.isIdle && this.has(queue) && !rates.isCounting(queue.tenant))
+    await Promise.all(
+      idle.map((queue) => calls.callOnce(refOf(kind(), queue.tenant), '$unfence', this.#ids.get(queue)!)),
+    )
   }
 
   async #fenceAll(): Promise<void> {

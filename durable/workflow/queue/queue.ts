@@ -1,6 +1,6 @@
 // One workflow's queue at one replica. Every replica is a worker, which runs jobs. One replica is also the dispatcher, which
-// grants slots. A slot is a run's permission to be `running`. This class routes the hints between them, and starts and
-// stops this replica's dispatcher. A job gets its slot like this:
+// grants slots. A slot is a run's permission to be `running`. This class routes hints between the workers and the
+// dispatcher, and starts and stops this replica's dispatcher. A job gets its slot like this:
 //
 // 1. `RunRow.enqueue` commits the run as `queued`, with a new request id. `report` sends the hint `queued`.
 // 2. At the dispatcher's replica, `StartSorter` restores the caller's order, and `Backlog` queues the request by tenant.
@@ -181,7 +181,7 @@ export class Queue {
     return drain.hasBegun || scope.cancelled
   }
 
-  /** Returns the replica that should be the dispatcher now. Stops this replica's dispatcher if that or the code has changed. */
+  /** Returns the elected replica. Stops this replica's dispatcher if another replica is elected, or the code has changed. */
   #refreshElection(): Member | undefined {
     const { elected } = this.#peers
     const hasNewCode = this.#dispatcher !== undefined && this.#dispatcher.kind !== this.#context.kind()

@@ -24,7 +24,7 @@ export class QueueRow extends WorkflowRow {
   }
 }
 
-/** Stores a new dispatcher's epoch, which fences out the previous dispatcher. Returns that one's grants and tokens. */
+/** Stores a new dispatcher's epoch, which fences out the previous dispatcher. Returns the stored grants and tokens. */
 export function claimWindow({ state }: QueueRow, epoch: string): StoredWindow {
   state.window = { entries: [], firstPage: 0, endPage: 0, tail: [], ...state.window, epoch }
   return state.window

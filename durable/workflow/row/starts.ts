@@ -7,7 +7,15 @@ import { checkRootKey, operationId } from '../../kind/run-names.ts'
 import type { Origin, Parent, StartMode, StartOrder } from '../../kind/run-requests.ts'
 import { hasEnded } from '../../kind/run-state.ts'
 import { modeOf, readStartOptions } from '../../kind/start-options.ts'
-import { isFromWrongClock, nextTicket, orderAfterDelay, orderOfSend, orderOfSuccessor, requestedAtMicros, unpackOrder } from '../../kind/start-order.ts'
+import {
+  isFromWrongClock,
+  nextTicket,
+  orderAfterDelay,
+  orderOfSend,
+  orderOfSuccessor,
+  requestedAtMicros,
+  unpackOrder,
+} from '../../kind/start-order.ts'
 import type { RunStartOptions } from '../../kind/workflow-types.ts'
 import { Transaction } from '../../transaction/transaction.ts'
 import { newId } from '../../transaction/turn.ts'
