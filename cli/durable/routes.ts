@@ -1,24 +1,34 @@
 // The dashboard's requests about entities. Replicas check the rights. Their text is escaped here.
 import type { IncomingMessage } from 'node:http'
 import { inspect } from 'node:util'
+import { ENTITY_FAILING, ENTITY_REPAIR, ENTITY_WORK } from '../../durable/admin/builtins.ts'
+import { type Work, WORK_ACTS, WORK_PAGE, WORK_STATUSES, type WorkList } from '../../durable/admin/work.ts'
+import { readFilters } from '../../durable/fields/read-filters.ts'
+import { LIST, READ, WATCH } from '../../durable/kind/protocol.ts'
+import { isQueueKey } from '../../durable/kind/run-names.ts'
+import { DeadlineExceeded, type Portal, readVitals } from '../../index.ts'
+import { operatorName } from '../../node/actor/operator-name.ts'
+import * as option from '../../node/input/option-types.ts'
+import * as shape from '../../node/input/shapes.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { readEntities } from '../../telemetry/read-entities.ts'
 import { readKey } from '../kit/input/read-key.ts'
 import type { MeshView } from '../kit/mesh/mesh-view.ts'
 import { visible } from '../kit/output/text.ts'
 import { HttpError } from '../kit/routes/guard.ts'
 import { readBody } from '../kit/routes/read-request.ts'
 import type { DashboardRoute } from '../kit/views/feature-view.ts'
-import { DeadlineExceeded, type Portal } from '../../index.ts'
-import { operatorName } from '../../node/actor/operator-name.ts'
-import * as option from '../../node/input/option-types.ts'
-import * as shape from '../../node/input/shapes.ts'
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
-import { ask } from '../../rpc/functions/define-builtin.ts'
-import { ENTITY_FAILING, ENTITY_REPAIR, ENTITY_WORK } from '../../durable/admin/builtins.ts'
-import { type Work, WORK_ACTS, WORK_PAGE, WORK_STATUSES, type WorkList } from '../../durable/admin/work.ts'
-import { READ, WATCH } from '../../durable/kind/protocol.ts'
 import { askReplica, isTooOld, missingRight, whyUnanswered } from './ask-replica.ts'
-import { listKeys } from './list-keys.ts'
-import type { KeyList, KeyQuery, RepairRequest, StateAnswer, WorkQuery, WorkRow } from './messages.ts'
+import {
+  KEY_PAGE,
+  type KeyList,
+  type KeyQuery,
+  type RepairRequest,
+  type StateAnswer,
+  type WorkQuery,
+  type WorkRow,
+} from './messages.ts'
 import { showKey } from './show-stored.ts'
 
 /** Characters of an entity's state on the page. It says how many more there are. @limit Internal */
@@ -42,6 +52,12 @@ const WORK = shape.object({
   error: shape.nullable(shape.string),
 })
 const WORK_LIST = shape.object({ items: shape.list(WORK, WORK_PAGE), total: shape.count, isComplete: shape.boolean })
+
+/** Characters of a state in a list of keys. */
+const SUMMARY_LENGTH = 200
+const SUMMARY_FORMAT = { depth: 1, maxArrayLength: 10, maxStringLength: SUMMARY_LENGTH, breakLength: Infinity } as const
+
+const ITEM = shape.object({ key: shape.string })
 
 export const ENTITY_ROUTES: readonly DashboardRoute[] = [
   { path: '/entities/work', isAct: false, answer: listWork },
@@ -148,4 +164,28 @@ export function refuse(error: unknown): never {
 
 export function visibleLines(lines: string): string {
   return lines.split('\n').map(visible).join('\n')
+}
+
+/** @throws InvalidArgument if a filter is malformed */
+async function listKeys(portal: Portal, { kind, prefix, after, where = '' }: KeyQuery): Promise<KeyList> {
+  // Older releases know only the plain list.
+  const query = where.trim() === '' ? {} : await queryOf(portal, kind, where)
+  const items: KeyList['items'][number][] = []
+  for await (const item of portal.stream(`${kind}#${LIST}`, { prefix, after, ...query })) {
+    if (items.length === KEY_PAGE) return { items, hasMore: true }
+    const { key } = shape.read(ITEM, item, (why) => new Error(`the answer of ${portal.name} is malformed: ${why}`))
+    if (isQueueKey(key)) continue
+    const state = inspect((item as { state: unknown }).state, SUMMARY_FORMAT)
+    const summary = state.length > SUMMARY_LENGTH ? `${state.slice(0, SUMMARY_LENGTH).toWellFormed()}…` : state
+    items.push({ key: visible(key), target: showKey(key), state: visible(summary) })
+  }
+  return { items, hasMore: false }
+}
+
+async function queryOf(portal: Portal, kind: string, filters: string): Promise<object> {
+  const entities = readEntities(await readVitals(portal, { brief: true }))
+  const { fields = [], runs } = entities.find((one) => one.kind === kind) ?? {}
+  const where = readFilters([filters], { kind, fields })
+  // The rows of a workflow's queues are left out, so a limit would end its list early.
+  return runs === undefined ? { where, limit: KEY_PAGE + 1 } : { where }
 }

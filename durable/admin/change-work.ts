@@ -1,7 +1,7 @@
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import { findHolder } from '../store/holds.ts'
-import { loadEach } from '../store/load-each.ts'
+import { loadEach } from '../store/paging.ts'
 import type { Store, StoreRequest, StoreResult, StoreWrite, TimerEntry } from '../store/store.ts'
 import { isParked, isWork } from '../store/timer-status.ts'
 import { untilAccepted, writeOver } from './contended-write.ts'

@@ -1,5 +1,5 @@
 // Finds timers and sends with the methods that every store has.
-import { duePages } from '../store/due-pages.ts'
+import { duePages } from '../store/paging.ts'
 import { type BulkStore, splitPath, STORE_PAGE } from '../store/format.ts'
 import type { Store, TimerEntry } from '../store/store.ts'
 import { DUE_BOUNDS, isParked, isWork } from '../store/timer-status.ts'

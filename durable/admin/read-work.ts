@@ -1,10 +1,10 @@
+import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import { fromBytes, splitPath, unescapeText } from '../store/format.ts'
-import { loadEach } from '../store/load-each.ts'
+import { loadEach } from '../store/paging.ts'
 import type { Store, TimerEntry } from '../store/store.ts'
 import { tryUnpackCall } from '../store/stored-call.ts'
 import { readTimer } from '../store/timer-status.ts'
-import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import type { Work, WorkStatus } from './work.ts'
 
 export interface TimerWithFunction extends TimerEntry {

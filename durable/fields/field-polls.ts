@@ -1,7 +1,7 @@
 // One poll for the fields of all kinds of a replica. It costs the same for any number of kinds while nothing changes.
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { declarationPath } from '../store/format.ts'
-import { loadEach } from '../store/load-each.ts'
+import { loadEach } from '../store/paging.ts'
 import { storeTask } from '../store/retry-log.ts'
 import type { Store } from '../store/store.ts'
 import { FIELDS_POLL_MS } from './repair.ts'

@@ -2,7 +2,7 @@
 import { describeError } from '../../node/errors/errors.ts'
 import type { Refusal } from '../kind/protocol.ts'
 import { fromBytes, splitPath } from '../store/format.ts'
-import { loadEach } from '../store/load-each.ts'
+import { loadEach } from '../store/paging.ts'
 import type { StoreFilter } from '../store/store-queries.ts'
 import { type Store, type StoredRow, StoreFailed } from '../store/store.ts'
 import { prefixRange } from '../store/text-order.ts'

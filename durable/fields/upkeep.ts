@@ -1,23 +1,26 @@
 // During a deploy, replicas may compute different fields, and must not undo each other's repairs. So the declaration has
 // an owner: the replica that has started last, or any other once that one is gone. Only the owner repairs rows and builds
 // indexes. That is for progress alone. Answers are right whoever owns it, because each row names its version.
+import { hash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
+import { areaLog } from '../../node/actor/log.ts'
 import type { BackgroundTask } from '../../node/async/background-task.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Kind } from '../kind/kind.ts'
 import { ownReplicaId } from '../routing/replica-id.ts'
 import { hasStore } from '../routing/store-group.ts'
+import { STORE_PAGE } from '../store/format.ts'
 import { storeTask } from '../store/retry-log.ts'
 import type { FieldLayout, StoredFields } from '../store/store-queries.ts'
-import type { Store } from '../store/store.ts'
-import { chooseVersion } from './choose-version.ts'
+import type { Store, StoredRow } from '../store/store.ts'
+import { textAfter } from '../store/text-order.ts'
 import { type Declaration, layoutOf, readDeclaration, writeDeclaration } from './declaration.ts'
 import { FieldTypes } from './field-types.ts'
 import { KindFields } from './kind-fields.ts'
 import { LayoutTask } from './layout-task.ts'
 import { FIELDS_POLL_MS, Repair } from './repair.ts'
-import { computeFields } from './stale-rows.ts'
+import { computeFields, wholeKind } from './stale-rows.ts'
 
 /** A starting replica waits this long for a kind's view and indexes. They are then finished in the background. */
 const LAYOUT_AT_START_MS = 1_000
@@ -230,4 +233,45 @@ export class FieldUpkeep {
 /** A store of the user's own may lack these methods. */
 export function canQuery(store: Store): boolean {
   return store.queryByFields !== undefined && store.countByFields !== undefined && store.setFields !== undefined
+}
+
+/**
+ * The version under which this replica writes fields. Replicas with the same code choose the same one.
+ *
+ * A version follows from the text of `fields`. A helper that it calls can change while that text stays, so a starting
+ * replica also compares some stored fields with its own.
+ *
+ * @param sample the kind's first rows
+ * @throws StoreFailed
+ */
+async function chooseVersion(
+  store: Store,
+  fields: KindFields,
+  declared: Declaration | undefined,
+  sample: readonly StoredRow[],
+): Promise<number> {
+  const { kind, code, names } = fields
+  const version = declared?.code === code ? declared.version : versionOf(code)
+  if (declared === undefined || sample.length === 0) return version
+
+  const range = { to: textAfter(sample.at(-1)!.path) }
+  const { rows } = await store.queryByFields!({
+    ...wholeKind(kind.name, version),
+    ...range,
+    order: [],
+    limit: STORE_PAGE,
+  })
+  const differences = await Array.fromAsync(rows, async (row) => {
+    const own = await computeFields(store, fields, row)
+    return own.type === 'refused' || names.some((name) => own.values[name] !== row.values[name])
+  })
+  if (!differences.includes(true)) return version
+  areaLog('store').warn(
+    `'fields' of '${kind.name}' has the same text as before, but gives other values, so all fields are computed again. It must depend only on the state, and not on the time. When a helper of it changes, change 'fieldsVersion' too`,
+  )
+  return versionOf(`${code} after ${version}`)
+}
+
+function versionOf(text: string): number {
+  return 1 + (hash('sha256', text, 'buffer').readUInt32BE() % (2 ** 31 - 1))
 }

@@ -7,13 +7,15 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Kind } from '../kind/kind.ts'
 import type { RunState } from '../kind/run-state.ts'
 import { NULL_TEXT, tryFieldText } from './field-text.ts'
-import { isContainer, type PropertyPath, traceReads, valueAt, withValueAt } from './property-paths.ts'
 
 const SAMPLES = [undefined, null, true, false, 0, 1, -1, 'a', new Date(0), new Date('2100-01-01'), [], ['a']]
 const LITERAL = /(["'`])(.*?)\1|\b\d[\d_.e]*/g
 /** The constants of `fields` that become samples, and the properties of one view that get them. */
 const MAX_LITERALS = 64
 const MAX_PROBED_PATHS = 64
+
+type PropertyPath = readonly string[]
+type Container = Readonly<Record<string, unknown>>
 
 /**
  * - `given`: the view has what the field is made of.
@@ -168,4 +170,41 @@ function attempt<T>(call: () => T): T | undefined {
     // The sample does not suit the user's code, so it shows nothing.
     return undefined
   }
+}
+
+function valueAt(value: unknown, path: PropertyPath): unknown {
+  return path.reduce((part, key) => (part as Container | null | undefined)?.[key], value)
+}
+
+/** Copies only the objects on the path. */
+function withValueAt(whole: unknown, [key, ...rest]: PropertyPath, value: unknown): unknown {
+  if (key === undefined) return value
+  return Object.assign(shallowCopy(whole), { [key]: withValueAt(valueAt(whole, [key]), rest, value) })
+}
+
+/** Returns the paths that a function reads of a value, also those that the value lacks. */
+function traceReads(value: unknown, read: (traced: unknown) => void): PropertyPath[] {
+  const paths = new Map<string, PropertyPath>()
+  const trace = (part: unknown, path: PropertyPath): unknown => {
+    if (!isContainer(part)) return part
+    const get = (_: object, key: string | symbol): unknown => {
+      const found: unknown = Reflect.get(part, key)
+      if (typeof key === 'symbol' || typeof found === 'function') return found
+      const inner = [...path, key]
+      paths.set(inner.join('\0'), inner)
+      return trace(found, inner)
+    }
+    // A frozen target would allow no proxies of its properties.
+    return new Proxy(shallowCopy(part), { get, has: (_, key) => get(part, key) !== undefined || key in part })
+  }
+  read(trace(value, []))
+  return [...paths.values()]
+}
+
+function isContainer(value: unknown): value is Container {
+  return Array.isArray(value) || Object.prototype.toString.call(value) === '[object Object]'
+}
+
+function shallowCopy(value: unknown): object {
+  return Array.isArray(value) ? value.slice() : { ...(value as object) }
 }

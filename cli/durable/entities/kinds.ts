@@ -5,7 +5,7 @@ import { parkedPages } from '../../../durable/admin/find-work.ts'
 import { countQueueRows } from '../../../durable/admin/queue-rows.ts'
 import { statusOf } from '../../../durable/admin/read-work.ts'
 import { OVERDUE_MS } from '../../../durable/admin/work.ts'
-import { duePages } from '../../../durable/store/due-pages.ts'
+import { duePages } from '../../../durable/store/paging.ts'
 import { type BulkStore, OWN_PREFIX, splitPath } from '../../../durable/store/format.ts'
 import { KIND } from './export-format.ts'
 

@@ -1,5 +1,6 @@
 import { computed } from '@preact/signals'
 import type { VNode } from 'preact'
+import { OVERDUE_MS } from '../../../durable/admin/work.ts'
 import { isStoreGroup, servedKinds } from '../../kit/output/entity-groups.ts'
 import type { FeaturePage } from '../../kit/page/feature-page.ts'
 import { clock, count, duration, rate } from '../../kit/page/format.ts'
@@ -12,12 +13,11 @@ import { href, route } from '../../kit/page/route.ts'
 import { textMatcher } from '../../kit/page/search.ts'
 import { actors, readings } from '../../kit/page/state.ts'
 import type { ActorRow } from '../../kit/routes/messages.ts'
-import { OVERDUE_MS } from '../../../durable/admin/work.ts'
-import type { EntityReading, EntityRow } from '../messages.ts'
-import { Failures, hasFailures } from './failures.tsx'
+import type { EntityReading, EntityRow, WorkRow } from '../messages.ts'
 import { Find } from './find.tsx'
 import { Key } from './key.tsx'
 import { LookUp } from './look-up.tsx'
+import { PagedWork } from './work-list.tsx'
 
 const CARDS_A_PAGE = 12
 const ROWS_A_CARD = 5
@@ -271,4 +271,32 @@ function Schedules({ all }: { all: readonly EntityRow[] }): VNode | null {
       ))}
     </ul>
   )
+}
+
+function hasFailures({ failingTimers, parkedTimers = 0 }: EntityRow): boolean {
+  return failingTimers + parkedTimers > 0
+}
+
+/** A kind's parked and failing work. @param props `shares` are the figures of its replicas */
+function Failures({ kind, shares }: { kind: string; shares: readonly EntityRow[] }): VNode | null {
+  if (!shares.some(hasFailures)) return null
+  const parked = shares.reduce((sum, { parkedTimers = 0 }) => sum + parkedTimers, 0)
+  const failing = shares.reduce((sum, { failingTimers }) => sum + failingTimers, 0)
+  const reported = shares.flatMap(({ failures }) => failures).map(rowOf)
+  const revision = JSON.stringify([parked, failing, shares.map(({ timersFailed }) => timersFailed)])
+  return (
+    <section class="card entity" aria-label={`Failures of ${kind}`}>
+      <header>
+        <h2 class="clip">Failures of {kind}</h2>
+        {parked > 0 && <Badge tone="bad">{count(parked)} parked</Badge>}
+        {failing > 0 && <Badge tone="warn">{count(failing)} failing</Badge>}
+      </header>
+      <PagedWork query={{ kind }} choice={`${kind}-failures-page`} revision={revision} fallback={reported} />
+    </section>
+  )
+}
+
+function rowOf({ key, name, function: called, attempts, isParked, error }: EntityRow['failures'][number]): WorkRow {
+  const work = name === undefined ? 'a send' : `timer:${name}`
+  return { key, work, function: called ?? null, status: isParked ? 'parked' : 'failing', attempts, due: null, error }
 }

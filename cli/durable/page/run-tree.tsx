@@ -1,5 +1,7 @@
 import type { RenderableProps, VNode } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { hasEnded, type RunStatus } from '../../../durable/kind/run-state.ts'
+import { nameOfRow, runsOfRows, type RunValue, type TreeRow } from '../../../durable/workflow/format/tree-rows.ts'
 import { clock, duration } from '../../kit/page/format.ts'
 import { postAct } from '../../kit/page/parts/acts.tsx'
 import { Badge } from '../../kit/page/parts/basics.tsx'
@@ -7,11 +9,8 @@ import { Dialog } from '../../kit/page/parts/dialog.tsx'
 import { useQuery } from '../../kit/page/request.ts'
 import { hrefWith } from '../../kit/page/route.ts'
 import { hello, isLive } from '../../kit/page/state.ts'
-import { hasEnded, type RunStatus } from '../../../durable/kind/run-state.ts'
-import { nameOfRow, runsOfRows, type TreeRow } from '../../../durable/workflow/format/tree-rows.ts'
-import type { SteerRequest } from '../messages.ts'
+import type { SteerRequest, ValueQuery } from '../messages.ts'
 import { Key } from './key.tsx'
-import { RunValues } from './run-values.tsx'
 
 const TICK_MS = 1_000
 
@@ -197,5 +196,27 @@ function Acts({ run, status }: { run: Target; status: RunStatus }): VNode {
         </Dialog>
       )}
     </>
+  )
+}
+
+/** The arguments, result or signal of one row. They are read again when `revision` changes. */
+function RunValues({ query, revision }: { query: ValueQuery; revision: string }): VNode {
+  const { value: values, error } = useQuery<RunValue[]>('/runs/values', query, revision)
+  if (error !== undefined) return <p class="bad toned">No values: {error}</p>
+  if (values === undefined) return <p class="muted">Reading…</p>
+  if (values.length === 0) return <p class="muted">It has no value.</p>
+  return (
+    <dl class="values">
+      {values.map(({ label, text, isCut }) => (
+        <>
+          <dt>
+            <small>{isCut ? `${label} (cut)` : label}</small>
+          </dt>
+          <dd>
+            <pre tabIndex={0}>{text}</pre>
+          </dd>
+        </>
+      ))}
+    </dl>
   )
 }

@@ -1,18 +1,17 @@
 import { computed } from '@preact/signals'
 import type { VNode } from 'preact'
+import { STARTED_STATUSES } from '../../../durable/kind/run-state.ts'
 import type { FeaturePage } from '../../kit/page/feature-page.ts'
 import { clock, count, duration } from '../../kit/page/format.ts'
 import { Badge, Empty, Filter, Segments } from '../../kit/page/parts/basics.tsx'
 import { type Column, Table } from '../../kit/page/parts/table.tsx'
 import { useQuery } from '../../kit/page/request.ts'
-import { choose, hrefWith, route } from '../../kit/page/route.ts'
+import { choose, href, hrefWith, route } from '../../kit/page/route.ts'
 import { actors } from '../../kit/page/state.ts'
-import { STARTED_STATUSES } from '../../../durable/kind/run-state.ts'
-import { type EntityReading, RUN_PAGE, type RunSummary } from '../messages.ts'
+import { type EntityReading, RUN_PAGE, type RunSummary, type TroubleCounts } from '../messages.ts'
 import { Key } from './key.tsx'
 import { Queues } from './queues.tsx'
 import { RunTree, Status, useTicks } from './run-tree.tsx'
-import { RunTroubles } from './run-troubles.tsx'
 
 const ROWS_A_PAGE = 20
 
@@ -25,6 +24,9 @@ const workflows = computed((): Map<string, number> => {
   }
   return new Map([...found].sort(([a], [b]) => (a < b ? -1 : 1)))
 })
+
+const COUNT_MS = 5_000
+const MAX_LINKS = 8
 
 export const runPage: FeaturePage = {
   view: {
@@ -121,6 +123,42 @@ function RunList({ workflow }: { workflow: string }): VNode {
         />
       )}
       {value?.length === RUN_PAGE && <p class="aside">These are the newest {RUN_PAGE}.</p>}
+    </section>
+  )
+}
+
+/** Counts the failed and stuck runs in the store, with a link to each list of them. */
+function RunTroubles({ workflows }: { workflows: readonly string[] }): VNode {
+  const { value = [], error } = useQuery<TroubleCounts[]>('/runs/troubles', { workflows }, useTicks(COUNT_MS))
+  const counted = value.filter((one) => 'failed' in one)
+  const uncounted = value.filter((one) => 'error' in one)
+  const total = (status: 'failed' | 'stuck'): string => count(counted.reduce((sum, one) => sum + one[status], 0))
+  const lists = (['stuck', 'failed'] as const)
+    .flatMap((status) => counted.map((one) => ({ workflow: one.workflow, status, runs: one[status] })))
+    .filter(({ runs }) => runs > 0)
+  return (
+    <section class="card run-troubles" aria-label="Failed and stuck runs">
+      <h3>Runs</h3>
+      {counted.length > 0 && (
+        <strong>
+          {total('failed')} failed, {total('stuck')} stuck
+        </strong>
+      )}
+      {lists.slice(0, MAX_LINKS).map(({ workflow, status, runs }) => (
+        <a class="clip" href={href('runs', { workflow, status })}>
+          <Badge tone="bad">
+            {workflow}: {count(runs)} {status}
+          </Badge>
+        </a>
+      ))}
+      {lists.length > MAX_LINKS && <small>and {count(lists.length - MAX_LINKS)} more</small>}
+      {error !== undefined && <small>Not counted: {error}</small>}
+      {uncounted.length > 0 && (
+        <small>
+          {count(uncounted.length)} of {count(value.length)} workflows not counted ({uncounted[0]!.workflow}:{' '}
+          {uncounted[0]!.error})
+        </small>
+      )}
     </section>
   )
 }

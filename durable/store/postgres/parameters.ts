@@ -3,7 +3,6 @@ import { existsSync, readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { Fault } from './errors.ts'
-import { parseService } from './service.ts'
 import { parsePostgresUrl, type PostgresUrl } from './url.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
@@ -217,4 +216,30 @@ export function readIfPresent(file: string): string | undefined {
     // The caller says what is missing, if it needs the file.
     return undefined
   }
+}
+
+/**
+ * The parameters of one service, or undefined if the file lacks it. The first line with a name counts.
+ * These are libpq's rules, so that a replica reaches the database that psql does.
+ *
+ * @throws Fault if the section has a line that psql refuses
+ */
+function parseService(text: string, service: string, file: string): Map<string, string> | undefined {
+  const lines = text.split('\n').map((line) => line.trim())
+  const start = lines.findIndex((line) => line.startsWith(`[${service}]`))
+  if (start === -1) return undefined
+  const parameters = new Map<string, string>()
+  for (const [index, line] of lines.entries().drop(start + 1)) {
+    if (line.startsWith('[')) break
+    if (line === '' || line.startsWith('#')) continue
+    const [, name, value] = /^(\w+)=(.*)$/s.exec(line) ?? []
+    // The line is not shown, because it may have a password.
+    if (name === undefined || name === 'service')
+      throw new Fault(
+        `line ${index + 1} of ${file} is not valid`,
+        'write NAME=VALUE with no space before the =, and name no other service',
+      )
+    if (!parameters.has(name)) parameters.set(name, value!)
+  }
+  return parameters
 }

@@ -2,7 +2,7 @@
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import type { Origin, StartMode } from '../../kind/run-requests.ts'
 import { hasEnded } from '../../kind/run-state.ts'
-import { duePages } from '../../store/due-pages.ts'
+import { duePages } from '../../store/paging.ts'
 import { fromBytes, SEND_PREFIX } from '../../store/format.ts'
 import { isRequest, REQUEST_ID } from '../../store/inbox.ts'
 import { schemaOf } from '../../store/migrations.ts'

@@ -1,4 +1,5 @@
 // What a driver commits. Each operation either ends, which the journal records, or makes the run wait.
+import { backoffMs } from '../../../node/async/backoff.ts'
 import { Cancelled, DeadlineExceeded, LimitExceeded } from '../../../node/errors/errors.ts'
 import { hashText } from '../../../patterns/service/balancer.ts'
 import { baseNameOf, childNameOf, treePrefix } from '../../kind/run-names.ts'
@@ -6,7 +7,6 @@ import type { Parent } from '../../kind/run-requests.ts'
 import { isSameReplica } from '../../routing/replica-id.ts'
 import { Transaction } from '../../transaction/transaction.ts'
 import { cancelOf, cancelOfChildren, isCancelled } from '../format/cancels.ts'
-import { slowCaughtCancels } from './caught-cancels.ts'
 import { isReady, overdueAround } from '../format/deadlines.ts'
 import { encodeValue, type OperationEntry, ORDER_MARK, shieldField } from '../format/journal.ts'
 import type {
@@ -18,10 +18,7 @@ import type {
   StepOperation,
   StepResult,
 } from '../format/operation-types.ts'
-import { needsToken } from '../format/slot-request.ts'
-import { restartRun } from './restart.ts'
 import type { ChildRetry } from '../format/retry-types.ts'
-import type { RunRow } from './run-row.ts'
 import {
   awaitedNames,
   countEnded,
@@ -34,6 +31,9 @@ import {
   type Wait,
   waitsOf,
 } from '../format/run.ts'
+import { needsToken } from '../format/slot-request.ts'
+import { restartRun } from './restart.ts'
+import type { RunRow } from './run-row.ts'
 
 /**
  * The entries of one run's journal, and their encoded size. An operation or signal takes one, and a child two. Clean-up in a
@@ -47,6 +47,14 @@ const CLEAN_UP_ROOM = 1.1
 const REFUSAL_ROOM = 1.2
 /** The retries of a group whose errors the row keeps. */
 const KEPT_RETRY_ERRORS = 20
+
+/**
+ * A run that has caught this many cancels pauses after every few more, for up to the last number.
+ * @limit Internal, with CANCELS_BETWEEN_PAUSES MAX_CANCEL_PAUSE_MS
+ */
+const MAX_CAUGHT_CANCELS = 100
+const CANCELS_BETWEEN_PAUSES = 20
+const MAX_CANCEL_PAUSE_MS = 8_000
 
 /** Returns the run if this replica still drives it, and has missed no commit. */
 export function drivenRun({ run, host }: RunRow, { id, progress }: Fence): RunningRun | undefined {
@@ -354,4 +362,17 @@ function recordEnd(run: Run, operation: Operation): void {
   // The steps of a group end in any order.
   const isInGroup = operation.type === 'step' && operation.isInGroup === true
   run.shape = isInGroup ? (run.shape ^ hashText(id)) >>> 0 : hashText(`${run.shape} ${id}`)
+}
+
+/** Pauses a run whose loop catches its cancel. It would write without end, and keep its slot. @param last a commit's last operation */
+function slowCaughtCancels(row: RunRow, last: Advance['operations'][number] | undefined): void {
+  const { run } = row
+  // A block may have asked for thousands of starts before the cancel.
+  if (last === undefined || !('scopes' in last) || last.type === 'start') return
+  if (run.status !== 'running' || !isCancelled(run, last.scopes)) return
+  run.cancelsThrown = (run.cancelsThrown ?? 0) + 1
+  const pauses = (run.cancelsThrown - MAX_CAUGHT_CANCELS) / CANCELS_BETWEEN_PAUSES
+  if (pauses < 0 || !Number.isInteger(pauses)) return
+  const problem = `it has caught its cancel ${run.cancelsThrown} times, last at '${baseNameOf(last.id)}', and is slowed: let its loop throw Cancelled on, or use 'greenroom runs kill'`
+  row.markStuck(problem, backoffMs(pauses, 1_000, MAX_CANCEL_PAUSE_MS))
 }

@@ -1,6 +1,6 @@
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { STORE_PAGE } from './format.ts'
-import type { Store, TimerEntry } from './store.ts'
+import type { Store, StoreRequest, StoreResult, TimerEntry } from './store.ts'
 
 /**
  * Yields timers in the order of `due`, in pages that are never empty. They are no snapshot: a timer that is postponed
@@ -19,5 +19,14 @@ export async function* duePages(
     if (page.length > 0) yield page
     if (page.length < STORE_PAGE) return
     last = page.at(-1)
+  }
+}
+
+/** Yields one result for each request, although a store may answer only the first ones. */
+export async function* loadEach(store: Store, wanted: readonly StoreRequest[]): AsyncGenerator<StoreResult> {
+  for (let at = 0; at < wanted.length;) {
+    const results = await store.load(wanted.slice(at, at + STORE_PAGE))
+    at += results.length
+    yield* results
   }
 }
