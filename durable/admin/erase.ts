@@ -7,6 +7,7 @@ import { ENTITY_POLL_MS } from '../kind/protocol.ts'
 import type { Erased, EraseOptions } from '../kind/query-types.ts'
 import { ERASED_RESULT, pathOf, STORE_PAGE } from '../store/format.ts'
 import { isRequest } from '../store/inbox.ts'
+import { listPages } from '../store/paging.ts'
 import type { TextRange } from '../store/store-queries.ts'
 import { type Store, type StoredRow, type StoredTimer, StoreFailed, type StoreWrite } from '../store/store.ts'
 import { isInRange, prefixRange, textAfter } from '../store/text-order.ts'
@@ -106,18 +107,20 @@ async function* eraseTimers(
 /** Returns whether it has found any. A row that changes meanwhile is left to the next pass. */
 async function* eraseRows(eraser: Eraser, paths: TextRange): AsyncGenerator<Erased, boolean> {
   const { store, onDeleted, isTree } = eraser
-  for (let last: string | undefined; ;) {
+  let hadRows = false
+  for await (const page of listPages(store, paths.from)) {
     await currentScope().checkpoint()
-    const rows = (await store.list(paths.from, last)).filter(({ path }) => isInRange(path, paths))
-    if (rows.length === 0) return last !== undefined
+    const rows = page.filter(({ path }) => isInRange(path, paths))
+    if (rows.length === 0) break
+    hadRows = true
     // A run's descendants go first, so that none outlives it. If it starts more meanwhile, its deletion is refused.
     for (const tree of rows.flatMap(descendantsOf)) yield* eraseTree(eraser, tree)
     const deleted = await store.commit(rows.map((row) => deletionOf(row, sendsAtDeletion(row, !isTree))))
     for (const path of deleted) onDeleted?.(path)
     const ofQueue = new Set(rows.filter(isQueueRow).map(({ path }) => path))
     yield { ...NOTHING_ERASED, entities: deleted.filter((path) => !ofQueue.has(path)).length }
-    last = rows.at(-1)!.path
   }
+  return hadRows
 }
 
 /** The receipts themselves stay until they expire, so that a repeated call does not run again. */

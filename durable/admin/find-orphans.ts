@@ -3,6 +3,7 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { kinds } from '../kind/kind.ts'
 import { ancestorsOf, treePrefix } from '../kind/run-names.ts'
 import { escapeText, pathOf, splitPath } from '../store/format.ts'
+import { listPages } from '../store/paging.ts'
 import type { TextRange } from '../store/store-queries.ts'
 import type { Store } from '../store/store.ts'
 import { isInRange, prefixRange, textAfter } from '../store/text-order.ts'
@@ -31,8 +32,7 @@ async function findWorkflows(store: Store): Promise<Set<string>> {
 
 /** Yields the rows under a prefix, and then the workflow's waiting sends and requests, which need no row. */
 async function* pagesUnder(store: Store, workflow: string, prefix: string): AsyncGenerator<{ path: string }[]> {
-  const start = pathOf(workflow, prefix)
-  for (let rows = await store.list(start); rows.length > 0; rows = await store.list(start, rows.at(-1)!.path)) {
+  for await (const rows of listPages(store, pathOf(workflow, prefix))) {
     await currentScope().checkpoint()
     yield rows
   }

@@ -1,6 +1,7 @@
 // The row in which a replica declares a kind's fields. Commands and SQL views have no other knowledge of the code.
 import { declarationPath, fromBytes, pack, toBytes, unpack } from '../store/format.ts'
 import { newRevision } from '../store/holds.ts'
+import { listPages } from '../store/paging.ts'
 import type { FieldLayout } from '../store/store-queries.ts'
 import type { Store } from '../store/store.ts'
 import { FIELD_TYPES } from './field-text.ts'
@@ -51,7 +52,7 @@ export async function writeDeclaration(
 export async function readLayouts(store: Store): Promise<FieldLayout[]> {
   const prefix = declarationPath('')
   const layouts: FieldLayout[] = []
-  for (let page = await store.list(prefix); page.length > 0; page = await store.list(prefix, page.at(-1)!.path))
+  for await (const page of listPages(store, prefix))
     for (const { path, state } of page)
       layouts.push(layoutOf(path.slice(prefix.length), unpack(fromBytes(state)) as Declaration))
   return layouts

@@ -1,6 +1,7 @@
 // Before a release on trial declares new fields, it computes them for the stored rows. One failure would make queries fail.
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { listPages } from '../store/paging.ts'
 import type { Store } from '../store/store.ts'
 import { readDeclaration } from './declaration.ts'
 import type { KindFields } from './kind-fields.ts'
@@ -25,19 +26,18 @@ export async function checkStoredRows(store: Store, kinds: readonly KindFields[]
 }
 
 async function checkKind(store: Store, fields: KindFields, deadline: number): Promise<boolean> {
-  const prefix = `${fields.kind.name}/`
-  let rows = await store.list(prefix)
-  while (rows.length > 0) {
+  let isFirstPage = true
+  for await (const rows of listPages(store, `${fields.kind.name}/`)) {
+    if (!isFirstPage && performance.now() > deadline) return false
+    isFirstPage = false
     await currentScope().checkpoint()
     for (const row of rows) {
       const computed = await computeFields(store, fields, row)
       if (computed.type === 'refused' && computed.refusal.code === 'FIELDS_FAILED')
         throw refusal(computed.refusal.message)
     }
-    rows = await store.list(prefix, rows.at(-1)!.path)
-    if (performance.now() > deadline) break
   }
-  return rows.length === 0
+  return true
 }
 
 function refusal(cause: string): GreenroomError {

@@ -4,6 +4,7 @@ import { isRunning, pidScope } from '../../node/system/platform.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { STORE_PAGE } from '../store/format.ts'
+import { listPages } from '../store/paging.ts'
 import { MAX_CLOCK_OFFSET_MS } from '../store/store-clock.ts'
 import type { Store, StoredRow } from '../store/store.ts'
 import type { TimerClaim } from '../store/timer-status.ts'
@@ -140,12 +141,8 @@ export class Liveness {
 
   async #listOthers(): Promise<StoredRow[]> {
     const ownPath = heartbeatPath(ownReplicaId(this.#runtime))
-    const rows: StoredRow[] = []
-    for (;;) {
-      const page = await this.#store.list(HEARTBEAT_PREFIX, rows.at(-1)?.path)
-      if (page.length === 0) return rows.filter(({ path }) => path !== ownPath)
-      rows.push(...page)
-    }
+    const pages = await Array.fromAsync(listPages(this.#store, HEARTBEAT_PREFIX))
+    return pages.flat().filter(({ path }) => path !== ownPath)
   }
 
   /** Deletes the heartbeats that killed replicas have left, once they protect no work. */

@@ -1,6 +1,7 @@
+// Reads more from a store than one of its answers holds. Each function throws StoreFailed.
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { STORE_PAGE } from './format.ts'
-import type { Store, StoreRequest, StoreResult, TimerEntry } from './store.ts'
+import type { Store, StoredRow, StoreRequest, StoreResult, TimerEntry } from './store.ts'
 
 /**
  * Yields timers in the order of `due`, in pages that are never empty. They are no snapshot: a timer that is postponed
@@ -28,5 +29,14 @@ export async function* loadEach(store: Store, wanted: readonly StoreRequest[]): 
     const results = await store.load(wanted.slice(at, at + STORE_PAGE))
     at += results.length
     yield* results
+  }
+}
+
+/** Yields the rows under a prefix in the order of their paths, in pages that are never empty. @param after a path */
+export async function* listPages(store: Store, prefix: string, after?: string): AsyncGenerator<StoredRow[], void> {
+  let page = await store.list(prefix, after)
+  while (page.length > 0) {
+    yield page
+    page = await store.list(prefix, page.at(-1)!.path)
   }
 }

@@ -1,14 +1,15 @@
+import { isQueueRow } from '../../../durable/admin/queue-rows.ts'
+import { workOf } from '../../../durable/admin/read-work.ts'
+import { pathOf, splitPath, STORE_PAGE, unescapeText } from '../../../durable/store/format.ts'
+import { listPages } from '../../../durable/store/paging.ts'
+import type { Store, StoredRow, StoredTimer } from '../../../durable/store/store.ts'
+import { sourceOf } from '../../../durable/store/timer-names.ts'
+import { isWork } from '../../../durable/store/timer-status.ts'
+import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { badOption, CommandError, EXIT } from '../../kit/command-error.ts'
 import { readKey } from '../../kit/input/read-key.ts'
 import type { Output } from '../../kit/output/output.ts'
 import { fit, showCount, showTime, visible, widthOf } from '../../kit/output/text.ts'
-import { currentScope } from '../../../node/scopes/cancel-scope.ts'
-import { isQueueRow } from '../../../durable/admin/queue-rows.ts'
-import { workOf } from '../../../durable/admin/read-work.ts'
-import { pathOf, splitPath, STORE_PAGE, unescapeText } from '../../../durable/store/format.ts'
-import type { Store, StoredRow, StoredTimer } from '../../../durable/store/store.ts'
-import { sourceOf } from '../../../durable/store/timer-names.ts'
-import { isWork } from '../../../durable/store/timer-status.ts'
 import { jsonFields, showKey, showStored } from '../show-stored.ts'
 import type { StoreOptions } from './declare.ts'
 import { safeJson } from './export-format.ts'
@@ -53,10 +54,9 @@ async function printByKeys(
   { prefix, after, limit }: { prefix: string; after: string | undefined; limit: number },
   print: (rows: readonly StoredRow[]) => Promise<void>,
 ): Promise<{ count: number; next: string | undefined }> {
-  for (let [count, last] = [0, after]; ;) {
+  let [count, last] = [0, after]
+  for await (const page of listPages(store, prefix, after)) {
     await currentScope().checkpoint()
-    const page = await store.list(prefix, last)
-    if (page.length === 0) return { count, next: undefined }
     const entities = page.filter((row) => !isQueueRow(row))
     const rows = entities.slice(0, limit - count)
     await print(rows)
@@ -65,6 +65,7 @@ async function printByKeys(
     last = (hasMore ? rows : page).at(-1)?.path ?? last
     if (hasMore) return { count, next: `--after=${shellWord(showKey(splitPath(last!).key))}` }
   }
+  return { count, next: undefined }
 }
 
 function shellWord(text: string): string {

@@ -8,8 +8,8 @@ import { canQuery } from '../../fields/upkeep.ts'
 import type { RunStatus, STARTED_STATUSES } from '../../kind/run-state.ts'
 import { SEND_PREFIX, splitPath, STORE_PAGE } from '../../store/format.ts'
 import { RUN_INDEXES } from '../../store/index-use.ts'
-import { isFullPage } from '../../store/match-rows.ts'
-import { loadEach } from '../../store/paging.ts'
+import { type FoundRow, isFullPage } from '../../store/match-rows.ts'
+import { listPages, loadEach } from '../../store/paging.ts'
 import type { StoreQuery } from '../../store/store-queries.ts'
 import type { Store, StoredRow } from '../../store/store.ts'
 import { decodeRun } from '../format/local-calls.ts'
@@ -36,6 +36,17 @@ interface Search {
   readonly limit: number
 }
 
+/** One snapshot of the workflow's index. It is empty if the store has no fields for the workflow. */
+interface IndexPage {
+  readonly version?: number
+  readonly rows?: readonly FoundRow[]
+  /** The paths of the rows that lack fields. Undefined if they are too many to list. */
+  readonly stale?: readonly string[]
+}
+
+/** Asks only for the stale rows. */
+const NO_RUNS: Search = { statuses: ['stuck'], order: 'asc', limit: 0 }
+
 /** One reading of a workflow's runs. Each method throws StoreFailed. */
 export class StoredRuns {
   /** Set once there was too much to read. */
@@ -50,7 +61,7 @@ export class StoredRuns {
   }
 
   async count<Status extends RunStatus>(statuses: readonly Status[]): Promise<RunCounts<Status>> {
-    const { version, stale } = await this.#readIndex()
+    const { version, stale } = await this.#readIndex(NO_RUNS)
     const read = new Map<RunStatus, number>()
     for await (const { state } of this.#unindexed(stale)) {
       const { status } = decodeRun(state)
@@ -58,7 +69,8 @@ export class StoredRuns {
     }
     const counts = {} as Record<Status, number>
     for (const status of statuses) {
-      const indexed = version === undefined ? 0 : (await this.#store.countByFields!(this.#query(version, status))).count
+      const search = { ...NO_RUNS, statuses: [status] }
+      const indexed = version === undefined ? 0 : (await this.#store.countByFields!(this.#query(version, search))).count
       const others = read.get(status) ?? 0
       const starts = status === 'queued' ? (await this.starts()).size : 0
       // A scan has also met the rows of the index.
@@ -70,14 +82,26 @@ export class StoredRuns {
   /** Yields matching runs in no order, among them the first `limit`. A run may come twice. */
   async *candidates(search: Search): AsyncGenerator<FoundRun> {
     const { statuses, prefix = '' } = search
-    const { version, stale } = await this.#readIndex()
-    const indexed = version === undefined ? [] : statuses.map((status) => this.#indexed(version, status, search))
+    const { version, stale } = await this.#readIndex(NO_RUNS)
+    const indexed =
+      version === undefined ? [] : statuses.map((status) => this.#indexed(version, { ...search, statuses: [status] }))
     for (const rows of [...indexed, this.#unindexed(stale)]) {
-      for await (const { path, state } of rows) {
-        const found = { key: splitPath(path).key, run: decodeRun(state) }
+      for await (const row of rows) {
+        const found = asFoundRun(row)
         if (statuses.includes(found.run.status) && found.key.startsWith(prefix)) yield found
       }
     }
+  }
+
+  /** Yields every run with one of these statuses, however long that takes. Other runs may come too, and some twice. */
+  async *all(statuses: readonly RunStatus[]): AsyncGenerator<FoundRun> {
+    // One query for all statuses misses no run that changes its status meanwhile.
+    const search: Search = { statuses, order: 'desc', limit: Infinity }
+    const { version, rows = [], stale } = await this.#readIndex(search)
+    for await (const row of this.#unindexed(stale, Infinity)) yield asFoundRun(row)
+    if (stale === undefined || rows.length === 0) return
+    yield* rows.map(asFoundRun)
+    for await (const row of this.#indexed(version!, search, rows.at(-1))) yield asFoundRun(row)
   }
 
   /** Since when the oldest queued run has waited, or Infinity. */
@@ -109,17 +133,16 @@ export class StoredRuns {
     return starts
   }
 
-  /** The version of the fields if there are any, and the paths of the rows without them unless those are too many. */
-  async #readIndex(): Promise<{ version?: number; stale?: string[] }> {
+  async #readIndex(search: Search): Promise<IndexPage> {
     const { declaration } = await readDeclaration(this.#store, this.#workflow)
     if (declaration === undefined || !canQuery(this.#store)) return {}
     const { version } = declaration
-    const { stale } = await this.#store.queryByFields!(this.#query(version, 'stuck'))
-    return stale.length < STORE_PAGE ? { version, stale } : { version }
+    const { rows, stale } = await this.#store.queryByFields!(this.#query(version, search))
+    return stale.length < STORE_PAGE ? { version, rows, stale } : { version }
   }
 
-  async *#indexed(version: number, status: RunStatus, search: Search): AsyncGenerator<StoredRow> {
-    let query = this.#query(version, status, search)
+  async *#indexed(version: number, search: Search, after?: FoundRow): AsyncGenerator<StoredRow> {
+    let query = { ...this.#query(version, search), after }
     for (let left = search.limit; left > 0;) {
       await currentScope().checkpoint()
       const limit = Math.min(left, STORE_PAGE)
@@ -131,25 +154,29 @@ export class StoredRuns {
   }
 
   /** Yields the stale rows, or all if it is not known which those are. */
-  async *#unindexed(stale: readonly string[] | undefined): AsyncGenerator<StoredRow> {
+  async *#unindexed(stale: readonly string[] | undefined, maxScanned = MAX_SCANNED): AsyncGenerator<StoredRow> {
     if (stale !== undefined) return yield* loadRows(this.#store, stale)
-    const prefix = `${this.#workflow}/`
-    let rows = await this.#store.list(prefix)
-    for (let scanned = 0; rows.length > 0 && !this.#isOverLimit(scanned);) {
+    let scanned = 0
+    for await (const rows of listPages(this.#store, `${this.#workflow}/`)) {
+      if (this.#isOverLimit(scanned, maxScanned)) return
       await currentScope().checkpoint()
       yield* rows
       scanned += rows.length
-      rows = await this.#store.list(prefix, rows.at(-1)!.path)
     }
   }
 
-  #isOverLimit(scanned: number): boolean {
-    this.isPartial ||= scanned >= MAX_SCANNED
-    return scanned >= MAX_SCANNED
+  #isOverLimit(scanned: number, maxScanned = MAX_SCANNED): boolean {
+    this.isPartial ||= scanned >= maxScanned
+    return scanned >= maxScanned
   }
 
-  #query(version: number, status: RunStatus, { prefix = '', order = 'asc' }: Partial<Search> = {}): StoreQuery {
-    const query = readQuery(this.#workflow, { prefix, where: { status }, orderBy: { startedAt: order } })
-    return { ...query, version, acceptsAnyVersion: true, index: RUN_INDEXES[0], limit: 0 }
+  #query(version: number, { statuses, prefix = '', order, limit }: Search): StoreQuery {
+    const where = { status: { in: statuses } }
+    const query = readQuery(this.#workflow, { prefix, where, orderBy: { startedAt: order } })
+    return { ...query, version, acceptsAnyVersion: true, index: RUN_INDEXES[0], limit: Math.min(limit, STORE_PAGE) }
   }
+}
+
+function asFoundRun({ path, state }: StoredRow): FoundRun {
+  return { key: splitPath(path).key, run: decodeRun(state) }
 }
