@@ -1,6 +1,7 @@
 // Decides by the stored times whether a wait or a nursery has timed out, however late the run goes on.
 import { isCancelled } from './cancels.ts'
-import { awaitedNames, countEnded, nurseryOf, type OpenNursery, type Run, type Wait } from './run.ts'
+import { countChildren } from './read-run.ts'
+import { awaitedNames, nurseryOf, type OpenNursery, type Run, type Wait } from './run.ts'
 
 /** Whether an operation that waits can go on. */
 export function isReady(run: Run, wait: Wait, now: number): boolean {
@@ -8,7 +9,7 @@ export function isReady(run: Run, wait: Wait, now: number): boolean {
   if (wait.type === 'join') return nursery!.open === 0
   if (now >= wait.until || isCancelled(run, wait.scopes)) return true
   if (wait.type === 'start') return nursery!.open < nursery!.atOnce
-  if (wait.type === 'next') return nursery!.open === 0 || countEnded(nursery!) >= wait.ended!
+  if (wait.type === 'next') return nursery!.open === 0 || countChildren(nursery!).ended >= wait.ended!
   return hasSignal(run, wait)
 }
 

@@ -333,11 +333,6 @@ export function nurseryOf(run: Run, id: string | undefined): OpenNursery | undef
   return run.nurseries.find((nursery) => nursery.id === id)
 }
 
-/** The children of a nursery that have reported their end. It is too low if release 0.5.0 has started some. */
-export function countEnded({ started = 0, open }: OpenNursery): number {
-  return Math.max(0, started - open)
-}
-
 /** All operations that have begun and are not in the journal yet. */
 export function waitsOf({ wait, retries = [] }: Run): Wait[] {
   return wait === undefined ? retries : [wait, ...retries]

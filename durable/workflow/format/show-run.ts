@@ -4,19 +4,9 @@ import { baseNameOf } from '../../kind/run-names.ts'
 import { hasEnded, type RunState } from '../../kind/run-state.ts'
 import { withRetryError } from './for-users.ts'
 import { decodeWithoutClients } from './old-clients.ts'
-import { groupOfQueued, ticketOf } from './slot-request.ts'
-import {
-  asRun,
-  countEnded,
-  isDelayed,
-  isOpen,
-  isRun,
-  newRun,
-  nurseryOf,
-  type Outcome,
-  type Run,
-  type Wait,
-} from './run.ts'
+import { countChildren, readRun } from './read-run.ts'
+import { asRun, isDelayed, isOpen, isRun, newRun, nurseryOf, type Outcome, type Run, type Wait } from './run.ts'
+import { groupOfQueued } from './slot-request.ts'
 
 /** The fields by which queries find a row. */
 export function fieldsOf(state: unknown): Record<string, FieldValue> {
@@ -27,7 +17,7 @@ export function fieldsOf(state: unknown): Record<string, FieldValue> {
     startedAt: status === 'new' ? null : startedAt(ticket),
     user,
     group: groupOf(run),
-    ticket: ticketOf(run),
+    ticket: readRun(run).enqueuedAtMicros,
   }
 }
 
@@ -92,11 +82,12 @@ function showWait(run: Run, wait: Wait): NonNullable<RunState['waitingFor']> {
   const { type, id, until, failed, names } = wait
   if (isDelayed(run)) return showDelay(until)
   const nursery = nurseryOf(run, wait.nursery)
+  const children = nursery && countChildren(nursery)
   return {
     type: WAITS[type],
     name: baseNameOf(id),
     ...(names && { names }),
-    ...(nursery?.started !== undefined && { ended: countEnded(nursery), started: countEnded(nursery) + nursery.open }),
+    ...(children?.isKnown === true && { ended: children.ended, started: children.started }),
     ...(until !== Infinity && { until: new Date(until) }),
     ...(failed && { error: failed.error }),
     ...(failed?.isUnforeseen === true && { isUnforeseen: true }),

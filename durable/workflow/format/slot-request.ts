@@ -1,6 +1,7 @@
 // A queued run as its dispatcher sees it, and its place in the store's index.
 import { fieldText } from '../../fields/field-text.ts'
 import { compareText } from '../../store/text-order.ts'
+import { readRun } from './read-run.ts'
 import { type Run, waitsOf } from './run.ts'
 
 export type QueuedRun = Extract<Run, { status: 'queued' }>
@@ -24,15 +25,16 @@ export interface SlotRequest {
 export type Rank = Pick<SlotRequest, 'priority' | 'ticket' | 'key'>
 
 export function requestOf(key: string, run: QueuedRun): SlotRequest {
+  const { priority, enqueuedAtMicros, isCountReset } = readRun(run)
   return {
     key,
     id: run.slot,
     tenant: run.tenant,
-    priority: priorityOf(run),
-    ticket: ticketOf(run),
+    priority,
+    ticket: enqueuedAtMicros,
     after: run.begunAt === undefined ? run.order?.[1] : undefined,
     // A cancelled run mostly ends without a further step. Otherwise it asks again.
-    needsToken: run.cancel === undefined ? needsToken(run) : run.isCounted === false,
+    needsToken: run.cancel === undefined ? needsToken(run) : isCountReset,
     misfits: run.misfits.map(({ peerId }) => peerId),
   }
 }
@@ -43,16 +45,8 @@ export function needsToken(run: Run): boolean {
 }
 
 /** Whether a run's next step is its first, or repeats one that was interrupted. */
-export function isUncounted({ isCounted, lastStep, workflows, crashes, stops }: Run): boolean {
-  return crashes + stops > 0 || !(isCounted ?? (lastStep !== undefined || workflows.length > 0))
-}
-
-/** When a run was last queued. Release 0.5.0 does not store that, so this is then the latest time that is possible. */
-export function queuedAt({ ticket, order, wokenAt, isDispatched, begunAt, wait }: Run): number {
-  // A stored start has its caller's ticket, and has waited since then.
-  if (begunAt === undefined && ticket === order?.[0]) return Math.floor(ticket / 1_000)
-  if (isDispatched === true || begunAt === undefined) return Math.max(Math.floor(ticket / 1_000), wokenAt)
-  return Math.max(wokenAt, wait?.until ?? Infinity)
+export function isUncounted(run: Run): boolean {
+  return run.crashes + run.stops > 0 || !readRun(run).isCounted
 }
 
 export function compareRanks(a: Rank, b: Rank): number {
@@ -61,7 +55,7 @@ export function compareRanks(a: Rank, b: Rank): number {
 
 /** The field `group`. For priority 0 it is the tenant, as in release 0.5.0. The others sort just before and after that. */
 export function groupOfQueued(run: QueuedRun): string {
-  const priority = priorityOf(run)
+  const { priority } = readRun(run)
   if (priority === 0) return run.tenant
   const stem = priority > 0 ? groupsOf(run.tenant).gte : run.tenant
   return `${stem} ${fieldText(-priority, 'a priority')}`
@@ -70,15 +64,6 @@ export function groupOfQueued(run: QueuedRun): string {
 /** The range of a tenant's groups. */
 export function groupsOf(tenant: string): { readonly gte: string; readonly lt: string } {
   return { gte: tenant.slice(0, -1), lt: `${tenant}!` }
-}
-
-/** The field `ticket`. A row that release 0.5.0 can read must have the fields that it would compute. */
-export function ticketOf({ isDispatched, order, ticket }: Run): number {
-  return isDispatched === true && order !== undefined ? order[0] : ticket
-}
-
-function priorityOf({ isDispatched, priority = 0 }: Run): number {
-  return isDispatched === true ? priority : 0
 }
 
 /** Whether a slot comes with a token, which lets one step count against the rates. Without rates none is needed. */

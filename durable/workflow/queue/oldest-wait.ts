@@ -2,7 +2,7 @@
 import { wallTime } from '../../../node/scopes/clock.ts'
 import type { Kind } from '../../kind/kind.ts'
 import type { RunFinder } from '../format/run-finder.ts'
-import { queuedAt } from '../format/slot-request.ts'
+import { readRun } from '../format/read-run.ts'
 
 /** The queued runs among which the oldest is looked for, in the order of their starts. @limit Internal */
 const MAX_AGED_RUNS = 1_000
@@ -16,7 +16,7 @@ export async function readOldestWait(finder: RunFinder, kind: Kind): Promise<num
   const now = wallTime()
   let oldest: number | undefined
   for await (const { run } of finder.find(kind, query, PAGE_RUNS)) {
-    oldest = Math.min(oldest ?? now, queuedAt(run))
+    oldest = Math.min(oldest ?? now, readRun(run).queuedAt)
     if (run.ticket / 1_000 > oldest - PRECISION_MS) break
   }
   return oldest === undefined ? null : Math.round(now - oldest)

@@ -13,8 +13,8 @@ import { listPages, loadEach } from '../../store/paging.ts'
 import type { StoreQuery } from '../../store/store-queries.ts'
 import type { Store, StoredRow } from '../../store/store.ts'
 import { decodeRun } from '../format/local-calls.ts'
+import { readRun } from '../format/read-run.ts'
 import type { FoundRun } from '../format/run-finder.ts'
-import { queuedAt } from '../format/slot-request.ts'
 import { pagesWithStarts, startOf } from './stored-start.ts'
 
 /** Where no index helps, this many rows of a workflow are read, and as many of its due timers. @limit Internal */
@@ -108,7 +108,7 @@ export class StoredRuns {
   async firstQueuedAt(): Promise<number> {
     let first = (await this.starts()).values().reduce((a, b) => Math.min(a, b), Infinity)
     for await (const { run } of this.candidates({ statuses: ['queued'], order: 'asc', limit: STORE_PAGE }))
-      first = Math.min(first, queuedAt(run))
+      first = Math.min(first, readRun(run).queuedAt)
     return first
   }
 

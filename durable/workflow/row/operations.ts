@@ -18,10 +18,10 @@ import type {
   StepOperation,
   StepResult,
 } from '../format/operation-types.ts'
+import { countChildren } from '../format/read-run.ts'
 import type { ChildRetry } from '../format/retry-types.ts'
 import {
   awaitedNames,
-  countEnded,
   type LongStep,
   nurseryOf,
   type OpenNursery,
@@ -278,7 +278,7 @@ function startChild(row: RunRow, operation: StartOperation): void {
   const key = treePrefix(kind.name, self.key) + id
   if (nursery.generation === undefined) Transaction.startRun(self, { workflow, key }, args, origin)
   else row.send(workflow, key, '$retryChild', args, origin, retryOf(nursery, operation))
-  nursery.started = countEnded(nursery) + nursery.open + 1
+  nursery.started = countChildren(nursery).started + 1
   nursery.open += 1
   delete run.isCounted
   if (!run.workflows.includes(workflow)) run.workflows.push(workflow)

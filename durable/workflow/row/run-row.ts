@@ -12,7 +12,7 @@ import { storeOldNames } from '../format/changes.ts'
 import { deadlineOf, isReady, passDeadlines } from '../format/deadlines.ts'
 import { append, encodeValue, type Entry, MAX_RUN_VALUE_BYTES } from '../format/journal.ts'
 import { place, type Placement, SHARED_PLACEMENT } from '../format/placement.ts'
-import { queuedAt, type QueuedRun, requestOf } from '../format/slot-request.ts'
+import { readRun } from '../format/read-run.ts'
 import {
   asRun,
   driverOf,
@@ -25,6 +25,7 @@ import {
   slotOf,
   type Wait,
 } from '../format/run.ts'
+import { type QueuedRun, requestOf } from '../format/slot-request.ts'
 import { checkTransition, moveTo } from '../format/transitions.ts'
 import { WorkflowRow } from './workflow-row.ts'
 
@@ -108,7 +109,7 @@ export class RunRow extends WorkflowRow {
   /** Asks the dispatcher for a slot, in place of any that the run holds or waits for. */
   enqueue(placement?: Placement): void {
     const { run, kind, queue, self } = this
-    run.wokenAt = run.status === 'queued' ? Math.min(this.now, queuedAt(run)) : this.now
+    run.wokenAt = run.status === 'queued' ? Math.min(this.now, readRun(run).queuedAt) : this.now
     this.#releaseSlot()
     if (placement !== undefined) place(run, kind, placement)
     moveTo(run, { status: 'queued', tenant: run.tenant ?? SHARED_PLACEMENT.tenant, slot: newId() })
@@ -241,7 +242,7 @@ export class RunRow extends WorkflowRow {
     const { run, queue, path } = this
     const slot = slotOf(run)
     if (slot === undefined) return
-    if (run.isDispatched !== true) this.send(this.kind.name, run.tenant!, '$release', slot)
+    if (!readRun(run).isDispatched) this.send(this.kind.name, run.tenant!, '$release', slot)
     run.isDispatched = false
     if (run.status === 'queued') this.afterCommit(() => queue.report(['free', slot, true]))
     else this.afterCommit(() => queue.worker.reportRelease(path, slot, run))

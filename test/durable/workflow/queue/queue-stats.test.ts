@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { queuedAt } from '../../../../durable/workflow/format/slot-request.ts'
+import { readRun } from '../../../../durable/workflow/format/read-run.ts'
 import { RunFinder } from '../../../../durable/workflow/format/run-finder.ts'
 import { newRun } from '../../../../durable/workflow/format/run.ts'
 import { readVitals, StoreFailed, waitForActor } from '../../../../index.ts'
@@ -46,5 +46,5 @@ test('a run that release 0.5.0 has queued is never older than its start or the e
   const fresh = { ...newRun(), ticket: 5_000 }
   const wait = { type: 'receive', id: 'go#1', since: 6, scopes: [] } as const
   const woken = (until: number) => ({ ...fresh, begunAt: 6, wokenAt: 6, wait: { ...wait, until } })
-  expect([fresh, woken(DAY), woken(Infinity)].map(queuedAt)).toEqual([5, DAY, Infinity])
+  expect([fresh, woken(DAY), woken(Infinity)].map((run) => readRun(run).queuedAt)).toEqual([5, DAY, Infinity])
 })
