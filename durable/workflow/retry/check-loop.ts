@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { baseNameOf, firstTryOf, numberOf, operationId, showId } from '../../kind/run-names.ts'
 import { never } from '../replay/effects.ts'
 import type { Draft, RunView } from './draft.ts'
-import { CleanedUp, GO_BACK } from './refusal.ts'
+import { GO_BACK, unsafe, type Verdict } from './refusal.ts'
 import { Trace } from './trace.ts'
 
 /** The id of a step that only the fixed code calls, after stored ones of its name. @param before the replay of the unchanged journal */
@@ -16,13 +16,17 @@ export function findNextInLoop({ run }: RunView, draft: Draft, before: Trace): s
   return steps.map(({ operation }) => operation.id).find((id) => isNew(id) && followsStored(id))
 }
 
-/** Returns a warning if an error would have ended the loop. @throws CleanedUp */
-export async function checkLoop(row: RunView, draft: Draft, next: string): Promise<string> {
+/** Checks that an error ends the loop. @param next from {@link findNextInLoop} */
+export async function checkLoop(row: RunView, draft: Draft, next: string): Promise<Verdict> {
   const name = baseNameOf(next)
-  if (await goesOnAfterError(row, draft, name, numberOf(next) - 1))
-    throw new CleanedUp(
-      `its fixed code calls '${name}' more often, in a loop that goes on after an error. If the bug has made that loop skip or repeat an item, the stored results would go to the wrong items. If it has not, use --from '${showId(next)}', which repeats nothing. Otherwise ${GO_BACK}`,
-    )
+  if (!(await goesOnAfterError(row, draft, name, numberOf(next) - 1))) return undefined
+  return unsafe(
+    `its fixed code calls '${name}' more often, in a loop that goes on after an error. If the bug has made that loop skip or repeat an item, the stored results would go to the wrong items. If it has not, use --from '${showId(next)}', which repeats nothing. Otherwise ${GO_BACK}`,
+  )
+}
+
+/** The warning for a loop that has passed {@link checkLoop}. */
+export function loopWarning(next: string): string {
   return `goes on at '${showId(next)}'. The earlier steps of that name keep their results by their order, so the bug must not have skipped or repeated one`
 }
 

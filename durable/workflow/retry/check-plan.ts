@@ -10,27 +10,37 @@ import type { OperationEntry } from '../format/journal.ts'
 import { RUN_SCOPE } from '../format/run.ts'
 import type { Draft, RunView } from './draft.ts'
 import { failuresInGroups, failuresOf, findDependents, isWork } from './failures.ts'
-import { CleanedUp, GO_BACK, listOperations, RetryRefusal } from './refusal.ts'
+import {
+  areShielded,
+  blocked,
+  cleanedUp,
+  firstRefusal,
+  GO_BACK,
+  listOperations,
+  type RetryRefusal,
+  unsafe,
+  type Verdict,
+} from './refusal.ts'
 import type { Trace } from './trace.ts'
 
 const MAX_CAUSES = 10
 
-/** A killed run has ended before its children, and needs its journal until the kill has reached them. @throws RetryRefusal */
-export async function checkKillIsOver({ run, kind, self, host }: RunView, draft: Draft): Promise<void> {
-  if (run.nurseries.length === 0) return
+/** A killed run has ended before its children, and needs its journal until the kill has reached them. */
+export async function checkKillIsOver({ run, kind, self, host }: RunView, draft: Draft): Promise<Verdict> {
+  if (run.nurseries.length === 0) return undefined
   const unreported = draft.operations.filter(({ id, workflow }) => workflow !== undefined && !draft.hasReport(id))
-  const check = async ({ id, workflow }: OperationEntry): Promise<void> => {
+  const check = async ({ id, workflow }: OperationEntry): Promise<Verdict> => {
     const child = await host.calls.load(pathOf(workflow!, treePrefix(kind.name, self.key) + id))
-    if (!hasEnded(child))
-      throw new RetryRefusal(
-        `it was killed, and its child '${showId(id)}' has not ended yet or was deleted: try again, or use --from-start, which repeats all steps with new idempotency keys`,
-      )
+    if (hasEnded(child)) return undefined
+    return blocked(
+      `it was killed, and its child '${showId(id)}' has not ended yet or was deleted: try again, or use --from-start, which repeats all steps with new idempotency keys`,
+    )
   }
-  await Promise.all(unreported.map(check))
+  return await firstRefusal(unreported.map(check))
 }
 
-/** Checks that the code still asks for all that the run has done. @throws RetryRefusal */
-export function checkReached(draft: Draft, trace: Trace, definition: Definition): void {
+/** Checks that the code still asks for all that the run has done. */
+export function checkReached(draft: Draft, trace: Trace, definition: Definition): Verdict {
   const work = draft.operations.filter((entry) => isWork(entry))
   const cleanUpAt = work.findLastIndex(({ isShielded }) => isShielded !== true) + 1
   const isReached = ({ id }: OperationEntry, at: number): boolean => {
@@ -39,26 +49,26 @@ export function checkReached(draft: Draft, trace: Trace, definition: Definition)
     return scopes !== undefined && (at < cleanUpAt || scopes[0] !== RUN_SCOPE)
   }
   const missed = work.filter((entry, at) => !isReached(entry, at) && !isRemoved(definition, entry.id))
-  if (missed.length === 0) return
+  if (missed.length === 0) return undefined
   const isAtEnd = missed.at(-1) === work.at(-1)
-  if (isAtEnd && areShielded(missed)) throw CleanedUp.with(missed)
+  if (isAtEnd && areShielded(missed)) return cleanedUp(missed)
   const message = `it has run ${listOperations(missed)}, which its code no longer reaches. If the code has changed there, declare that in 'changes', as with renamed: { oldName: 'newName' }. After a clean-up, ${GO_BACK}`
-  throw isAtEnd ? new CleanedUp(message) : new RetryRefusal(message)
+  return isAtEnd ? unsafe(message) : blocked(message)
 }
 
-/** Checks that a fix gives no step the number of another, as when a loop no longer skips an item. @throws CleanedUp */
-export function checkNumbers(draft: Draft, trace: Trace): void {
+/** Checks that a fix gives no step the number of another, as when a loop no longer skips an item. */
+export function checkNumbers(draft: Draft, trace: Trace): Verdict {
   const steps = draft.operations.filter(
     (one) => one.type === 'step' && !one.group && isWork(one) && trace.calls.has(one.id),
   )
   const early = steps.filter(({ id }, at) => at > 0 && trace.answeredAt(id) < trace.askedAt(steps[at - 1]!.id))
   const names = early.map(({ id }) => baseNameOf(id))
   const shifted = trace.shiftedStep ?? names.find((name) => trace.calls.has(operationId(name, 2)))
-  if (shifted !== undefined) throw new CleanedUp(describeShift(shifted))
+  return shifted === undefined ? undefined : unsafe(describeShift(shifted))
 }
 
-/** Checks that the code has done no work after a cancel that the retry takes back. @param scopes the cancelled ones @throws CleanedUp */
-export function checkCancels(draft: Draft, trace: Trace, scopes: readonly string[]): void {
+/** Checks that the code has done no work after a cancel that the retry takes back. @param scopes the cancelled ones */
+export function checkCancels(draft: Draft, trace: Trace, scopes: readonly string[]): Verdict {
   for (const entry of failuresOf(draft)) {
     const operation = trace.calls.get(entry.id)?.operation
     const wasCancelled = entry.error instanceof Cancelled || entry.cancel !== undefined
@@ -67,23 +77,27 @@ export function checkCancels(draft: Draft, trace: Trace, scopes: readonly string
     const isFixedBlock = entry.cause === 'body' && operation?.type === 'join' && !operation.hasFailed
     if (!isFixedBlock && (!isTakenBack || hasOwnCancel(draft, operation.scopes))) continue
     const work = workAfter(entry, draft, trace)
-    if (work.length > 0) throw CleanedUp.with(work)
+    if (work.length > 0) return cleanedUp(work)
   }
+  return undefined
 }
 
-/** Checks that the code does new work, or returns. @param before the replay of the unchanged journal @throws RetryRefusal */
-export async function checkGoesOn(row: RunView, draft: Draft, before: Trace, trace: Trace): Promise<void> {
+/** Checks that the code does new work, or returns. @param before the replay of the unchanged journal */
+export async function checkGoesOn(row: RunView, draft: Draft, before: Trace, trace: Trace): Promise<Verdict> {
   const { failure, problem } = trace
-  if (trace.shiftedStep !== undefined) throw new CleanedUp(describeShift(trace.shiftedStep))
-  if (problem !== undefined) throw new RetryRefusal(problem)
-  if (failure === undefined) return
-  const stillThrows = `its code still throws (${describeError(failure.error)})`
+  if (trace.shiftedStep !== undefined) return unsafe(describeShift(trace.shiftedStep))
+  if (problem !== undefined) return blocked(problem)
+  return failure === undefined ? undefined : await explainFailure(row, draft, before, trace)
+}
+
+/** Says why the code still throws after the edits: the fix is missing, or later work has kept a failure in the journal. */
+async function explainFailure(row: RunView, draft: Draft, before: Trace, trace: Trace): Promise<RetryRefusal> {
+  const stillThrows = `its code still throws (${describeError(trace.failure!.error)})`
   const failures = failuresOf(draft)
   const thrown = failures.find((entry) => isThrown(entry, trace))
   const failed = thrown ?? failures.at(-1)
   const after = failed === undefined ? [] : workAfter(failed, draft, before)
-  if (failed === undefined || after.length === 0)
-    throw new RetryRefusal(`${stillThrows}: deploy the fix first, or ${GO_BACK}`)
+  if (failed === undefined || after.length === 0) return blocked(`${stillThrows}: deploy the fix first, or ${GO_BACK}`)
 
   const since = failuresInGroups(draft, before).filter(
     ({ id }) => before.answeredAt(id) >= before.answeredAt(failed.id),
@@ -93,26 +107,27 @@ export async function checkGoesOn(row: RunView, draft: Draft, before: Trace, tra
       ? { work: after, shiftedStep: undefined }
       : await findDependents(row, draft, before, since)
   const hasRun = `it has run ${listOperations(after)} after a failure`
-  if (shiftedStep !== undefined) throw new CleanedUp(`${hasRun}, and ${describeShift(shiftedStep)}`)
+  if (shiftedStep !== undefined) return unsafe(`${hasRun}, and ${describeShift(shiftedStep)}`)
   // `ignoreCleanUp` is no leave to repeat the finished steps that share the failed step's name.
   const hasNamesake = work.some(({ id }) => baseNameOf(id) === baseNameOf(failed.id))
-  if (work.length > 0 && (areShielded(work) || (thrown !== undefined && !hasNamesake))) throw CleanedUp.with(work)
-  throw new CleanedUp(`${hasRun}, and ${stillThrows}. If that is a bug, deploy the fix first. Otherwise ${GO_BACK}`)
+  if (work.length > 0 && (areShielded(work) || (thrown !== undefined && !hasNamesake))) return cleanedUp(work)
+  return unsafe(`${hasRun}, and ${stillThrows}. If that is a bug, deploy the fix first. Otherwise ${GO_BACK}`)
 }
 
-/** Checks that finished work keeps its `flow.now()`. Returns a warning if a retried step keeps its own too. @throws CleanedUp */
-export function checkTimes(draft: Draft, before: Trace, after: Trace): string | undefined {
-  const timed = draft.operations.filter(({ id }) =>
-    [before, after].every(({ calls }) => calls.get(id)?.timeRead !== undefined),
-  )
-  const changed = timed.filter(
+/** Checks that finished work keeps its `flow.now()`. */
+export function checkTimes(draft: Draft, before: Trace, after: Trace): Verdict {
+  const changed = timedOperations(draft, before, after).filter(
     ({ id, isRetried }) => isRetried !== true && before.calls.get(id)!.timeRead !== after.calls.get(id)!.timeRead,
   )
-  if (changed.length > 0)
-    throw new CleanedUp(
-      `flow.now() would have another value before ${listOperations(changed)} than when that ran. Read the time inside the step, or ${GO_BACK}`,
-    )
-  const stale = timed.filter(({ id }) => draft.repeated.has(id))
+  if (changed.length === 0) return undefined
+  return unsafe(
+    `flow.now() would have another value before ${listOperations(changed)} than when that ran. Read the time inside the step, or ${GO_BACK}`,
+  )
+}
+
+/** Returns a warning if a retried step keeps the `flow.now()` from before its failure. */
+export function staleTimeWarning(draft: Draft, before: Trace, after: Trace): string | undefined {
+  const stale = timedOperations(draft, before, after).filter(({ id }) => draft.repeated.has(id))
   if (stale.length === 0) return undefined
   return `retries ${listOperations(stale)} with a flow.now() from before its failure, which finished steps may share. For the time of the retry, read it inside the step`
 }
@@ -121,8 +136,11 @@ function describeShift(name: string): string {
   return `its steps '${name}' are told apart only by their order, which a retry would change. Give each its own name in future, and now ${GO_BACK}`
 }
 
-function areShielded(work: readonly OperationEntry[]): boolean {
-  return work.every(({ isShielded }) => isShielded === true)
+/** The operations before which both replays have read `flow.now()`. */
+function timedOperations(draft: Draft, before: Trace, after: Trace): OperationEntry[] {
+  return draft.operations.filter(({ id }) =>
+    [before, after].every(({ calls }) => calls.get(id)?.timeRead !== undefined),
+  )
 }
 
 /** Whether the code has passed an operation's error on, itself or as a cause. A nursery throws several as one. */

@@ -3,7 +3,7 @@ import { childNameOf, firstTryOf, joinId, nameOf, nextId, nurseryIdOf, showId } 
 import type { Definition } from '../../kind/workflow-definition.ts'
 import type { OperationEntry } from '../format/journal.ts'
 import type { Draft } from './draft.ts'
-import { listNames, RetryRefusal } from './refusal.ts'
+import { blocked, listNames, type RetryRefusal } from './refusal.ts'
 import type { Trace } from './trace.ts'
 
 const UNNAMED = new Set<OperationEntry['type']>(['join', 'next', 'cancel'])
@@ -16,8 +16,7 @@ export interface Target {
   readonly inChild?: string
 }
 
-/** @throws RetryRefusal */
-export function findTarget(draft: Draft, from: string, { formerNames }: Definition): Target {
+export function findTarget(draft: Draft, from: string, { formerNames }: Definition): Target | RetryRefusal {
   const all = draft.operations.filter(({ type, isRetried }) => !UNNAMED.has(type) && isRetried !== true)
   const names = [from, ...(formerNames.get(from) ?? [])]
   const named = all.filter(({ id }) => names.includes(nameOf(id)) || showId(id) === from)
@@ -27,7 +26,7 @@ export function findTarget(draft: Draft, from: string, { formerNames }: Definiti
     if (prefix !== undefined) return { named: [start], inChild: from.slice(prefix.length + 1) }
   }
   const listed = listNames(all.filter(({ type }) => type !== 'start').map(({ id }) => nameOf(id)))
-  throw new RetryRefusal(`it has no operation '${from}': ${listed === '' ? 'leave that out' : `use one of ${listed}`}`)
+  return blocked(`it has no operation '${from}': ${listed === '' ? 'leave that out' : `use one of ${listed}`}`)
 }
 
 /** If only failures are named, they are left to the rest of the retry, and so keep their idempotency keys. */

@@ -7,19 +7,28 @@ import { checkStart } from '../format/check-start.ts'
 import type { OperationEntry, RetryEntry } from '../format/journal.ts'
 import { describeRun } from '../format/local-calls.ts'
 import type { StartOperation } from '../format/operation-types.ts'
-import type { RunRow } from '../row/run-row.ts'
+import { type RetryRequest, showFlags } from '../format/retry-types.ts'
 import { type OpenNursery, RUN_SCOPE } from '../format/run.ts'
-import { checkLoop, findNextInLoop } from './check-loop.ts'
-import { checkCancels, checkGoesOn, checkKillIsOver, checkNumbers, checkReached, checkTimes } from './check-plan.ts'
+import type { RunRow } from '../row/run-row.ts'
+import { checkLoop, findNextInLoop, loopWarning } from './check-loop.ts'
+import {
+  checkCancels,
+  checkGoesOn,
+  checkKillIsOver,
+  checkNumbers,
+  checkReached,
+  checkTimes,
+  staleTimeWarning,
+} from './check-plan.ts'
 import { Draft, type RunView } from './draft.ts'
 import { failuresOf, takeBackFailures } from './failures.ts'
 import { findTarget, goBack, type Target } from './go-back.ts'
-import { CleanedUp, RetryRefusal } from './refusal.ts'
+import { blocked, type RetryRefusal, type Verdict } from './refusal.ts'
 import { reopenNurseries } from './reopen-nurseries.ts'
-import { type RetryRequest, showFlags } from '../format/retry-types.ts'
-import { Trace } from './trace.ts'
+import { ReplayTimeout, Trace } from './trace.ts'
 
 export interface Plan {
+  readonly type: 'plan'
   readonly draft: Draft
   readonly nurseries: OpenNursery[]
   /** Those of the unfinished children that go on, in the order of the code. */
@@ -27,36 +36,47 @@ export interface Plan {
   /** Set if it is a clean-up that has failed. The run then stays cancelled, if it was. */
   readonly finishesCleanUp: boolean
   /** What the plan must assume. Each is the rest of a sentence that begins with the run. */
-  readonly warnings?: readonly string[]
+  readonly warnings: readonly string[]
 }
 
-interface Wishes extends RunRetryOptions {
+interface RetryOptions extends RunRetryOptions {
   /** Set to replace the stored arguments. */
   readonly args?: readonly unknown[] | undefined
 }
 
-/** Edits a draft so that the run can go on. It changes nothing in the row. @param ignored the clean-up found so far @throws RetryRefusal */
-export async function planRetry(row: RunView, wishes: Wishes, ignored: readonly OperationEntry[] = []): Promise<Plan> {
-  try {
-    return await planWithout(row, wishes, ignored)
-  } catch (error) {
-    if (!(error instanceof CleanedUp && error.ignorable.length > 0 && wishes.ignoreCleanUp === true)) throw error
-    return await planRetry(row, wishes, [...ignored, ...error.ignorable])
+/** What the steps of one plan share. */
+interface Planning {
+  readonly row: RunView
+  readonly options: RetryOptions
+  readonly draft: Draft
+  /** The replay of the unchanged journal. */
+  readonly before: Trace
+  readonly target: Target | undefined
+}
+
+/** Edits a draft so that the run can go on, or says why it cannot. The row stays unchanged. */
+export async function planRetry(row: RunView, options: RetryOptions): Promise<Plan | RetryRefusal> {
+  let ignored: readonly OperationEntry[] = []
+  for (;;) {
+    const result = await planIgnoring(row, options, ignored).catch(refuseIfTimeout)
+    if (result.type !== 'cleanedUp' || options.ignoreCleanUp !== true) return result
+    ignored = [...ignored, ...result.cleanUp]
   }
 }
 
-/** The same for a child, which gets new arguments. If it begins again, its unread signals stay. @throws RetryRefusal */
-export async function planChild(row: RunView, given: readonly unknown[], options: RunRetryOptions): Promise<Plan> {
-  // After a restart it has arguments of its own.
-  const args = row.run.round === undefined ? checkedArguments(row, given) : undefined
-  try {
-    return await planRetry(row, { ...options, args })
-  } catch (error) {
-    if (!(error instanceof CleanedUp && options.restartChildren === true)) throw error
-    const draft = await Draft.load(row, args)
-    for (const entry of draft.operations) draft.undo(entry)
-    return { draft, nurseries: [], starts: [], finishesCleanUp: false }
-  }
+/** Like {@link planRetry} for a child, which gets new arguments. A child that begins again keeps its unread signals. */
+export async function planChild(
+  row: RunView,
+  given: readonly unknown[],
+  options: RunRetryOptions,
+): Promise<Plan | RetryRefusal> {
+  // After `flow.restart`, a child has arguments of its own.
+  const args = row.run.round === undefined ? given : undefined
+  const result = checkArguments(row, args) ?? (await planRetry(row, { ...options, args }))
+  if (result.type === 'plan' || result.type === 'blocked' || options.restartChildren !== true) return result
+  const draft = await Draft.load(row, args)
+  for (const entry of draft.operations) draft.undo(entry)
+  return planOf(draft)
 }
 
 export function recordRetry(row: RunRow, request: Partial<RetryRequest>, more?: Partial<RetryEntry>): void {
@@ -66,7 +86,7 @@ export function recordRetry(row: RunRow, request: Partial<RetryRequest>, more?: 
 /** Stores the draft, and wakes the run. */
 export async function applyPlan(
   row: RunRow,
-  { draft, nurseries, starts, finishesCleanUp, warnings = [] }: Plan,
+  { draft, nurseries, starts, finishesCleanUp, warnings }: Plan,
   options: RunRetryOptions,
 ): Promise<void> {
   const { run } = row
@@ -90,36 +110,73 @@ export async function applyPlan(
   for (const text of warnings) areaLog('store').warn(`${describeRun({ kind: row.kind, key: row.self.key })} ${text}`)
 }
 
-async function planWithout(row: RunView, wishes: Wishes, ignored: readonly OperationEntry[]): Promise<Plan> {
-  const { run, definition } = row
-  const { from, ignoreCleanUp, args } = wishes
+/** Makes one plan from a fresh draft. @param ignored the clean-up to forget @throws ReplayTimeout */
+async function planIgnoring(
+  row: RunView,
+  options: RetryOptions,
+  ignored: readonly OperationEntry[],
+): Promise<Plan | RetryRefusal> {
+  const { from, args } = options
   const draft = await Draft.load(row, args)
-  await checkKillIsOver(row, draft)
+  const ofKill = await checkKillIsOver(row, draft)
+  if (ofKill !== undefined) return ofKill
+
   const before = await Trace.of(row, await draft.read(), [])
   const nextInLoop = findNextInLoop(row, draft, before)
   const isLoopConfirmed = nextInLoop !== undefined && from === showId(nextInLoop)
-  const target = from === undefined || isLoopConfirmed ? undefined : findTarget(draft, from, definition)
-  const unreached = target === undefined && run.cancel === undefined ? findUnreachedFailure(draft, before) : undefined
-  if (unreached !== undefined) {
-    // Another replica's code may fit. Otherwise the run becomes stuck, and says what to declare.
-    draft.remove(unreached.id)
-    return { draft, nurseries: [], starts: [], finishesCleanUp: false }
-  }
+  const target = from === undefined || isLoopConfirmed ? undefined : findTarget(draft, from, row.definition)
+  if (target !== undefined && 'reason' in target) return target
+  const planning = { row, options, draft, before, target }
+  const forOtherCode = planForOtherCode(planning)
+  if (forOtherCode !== undefined) return forOtherCode
+
+  undoWork(planning, ignored)
+  const uncheckedInLoop = from === undefined ? nextInLoop : undefined
+  const ofKeptWork = await checkKeptWork(planning, uncheckedInLoop)
+  return ofKeptWork ?? (await planWithoutFailures(planning, uncheckedInLoop && loopWarning(uncheckedInLoop)))
+}
+
+/** Retries a failed step that this replica's code does not reach. If no other replica's does, the run becomes stuck, and says what to declare. */
+function planForOtherCode({ row, draft, before, target }: Planning): Plan | undefined {
+  if (target !== undefined || row.run.cancel !== undefined) return undefined
+  const unreached = findUnreachedFailure(draft, before)
+  if (unreached === undefined) return undefined
+  draft.remove(unreached.id)
+  return planOf(draft)
+}
+
+/** Applies `from` and `ignoreCleanUp` to the draft. */
+function undoWork({ row, draft, before, target }: Planning, ignored: readonly OperationEntry[]): void {
   const hasOpenStep = before.calls.values().some(({ operation: { type, id } }) => type === 'step' && !draft.get(id))
-  draft.hasInterruptedStep = hasOpenStep && run.status === 'cancelled' && target === undefined
+  draft.hasInterruptedStep = hasOpenStep && row.run.status === 'cancelled' && target === undefined
   if (target !== undefined) goBack(draft, before, target)
   for (const entry of ignored) draft.undo(entry)
-  checkReached(draft, before, definition)
-  if (target === undefined) checkNumbers(draft, before)
-  const loopWarning =
-    nextInLoop !== undefined && from === undefined ? await checkLoop(row, draft, nextInLoop) : undefined
+}
 
+/** Checks that each result in the draft still goes to the right call. */
+async function checkKeptWork(
+  { row, draft, before, target }: Planning,
+  nextInLoop: string | undefined,
+): Promise<Verdict> {
+  let verdict = checkReached(draft, before, row.definition)
+  if (target === undefined) verdict ??= checkNumbers(draft, before)
+  if (nextInLoop !== undefined) verdict ??= await checkLoop(row, draft, nextInLoop)
+  return verdict
+}
+
+/** Takes the failures back and reopens their nurseries. A second replay then checks that the code goes on. */
+async function planWithoutFailures(planning: Planning, warning: string | undefined): Promise<Plan | RetryRefusal> {
+  const { row, options, draft, before, target } = planning
   const failures = await takeBackFailures(row, draft, before)
   const finishesCleanUp =
-    from === undefined && ignoreCleanUp !== true && failures.some(({ isShielded }) => isShielded === true)
-  const nurseries = reopenNurseries(row, draft, before).map((nursery) => withWishes(nursery, wishes, target))
-  const cancelled = [...(run.cancel === undefined ? [] : [RUN_SCOPE]), ...nurseries.map(({ id }) => id)]
-  if (!finishesCleanUp) checkCancels(draft, before, cancelled)
+    options.from === undefined &&
+    options.ignoreCleanUp !== true &&
+    failures.some(({ isShielded }) => isShielded === true)
+  const nurseries = reopenNurseries(row, draft, before).map((nursery) => withRetryOptions(nursery, options, target))
+  const cancelled = [...(row.run.cancel === undefined ? [] : [RUN_SCOPE]), ...nurseries.map(({ id }) => id)]
+  const ofCancels = finishesCleanUp ? undefined : checkCancels(draft, before, cancelled)
+  if (ofCancels !== undefined) return ofCancels
+
   const starts = Array.from(before.calls.values(), ({ operation }) => operation)
     .filter((operation) => operation.type === 'start')
     .filter(({ id }) => draft.repeated.get(id)?.workflow !== undefined)
@@ -127,9 +184,21 @@ async function planWithout(row: RunView, wishes: Wishes, ignored: readonly Opera
   const after = await Trace.of(row, journal, nurseries)
   // A branch can clean up after the function has thrown.
   if (finishesCleanUp && failures.every(({ id }) => after.calls.has(id))) after.failure = undefined
-  await checkGoesOn(row, draft, before, after)
-  const warnings = [loopWarning, checkTimes(draft, before, after)].filter((text) => text !== undefined)
-  return { draft, nurseries, starts, finishesCleanUp, warnings }
+  const ofReplay = (await checkGoesOn(row, draft, before, after)) ?? checkTimes(draft, before, after)
+  if (ofReplay !== undefined) return ofReplay
+
+  const warnings = [warning, staleTimeWarning(draft, before, after)].filter((text) => text !== undefined)
+  return { type: 'plan', draft, nurseries, starts, finishesCleanUp, warnings }
+}
+
+/** A plan that only stores its draft. */
+function planOf(draft: Draft): Plan {
+  return { type: 'plan', draft, nurseries: [], starts: [], finishesCleanUp: false, warnings: [] }
+}
+
+function refuseIfTimeout(error: unknown): RetryRefusal {
+  if (error instanceof ReplayTimeout) return blocked(error.message)
+  throw error
 }
 
 /** A step may have passed `flow.now()` to an entity. With another time, that call would commit again. */
@@ -140,12 +209,12 @@ function clockAfter({ now }: RunView, draft: Draft, starts: Plan['starts']): Par
   return { at: now, setsTime: hasSentNoTime && !draft.hasInterruptedStep, lastStart: starts.at(-1)?.id }
 }
 
-function checkedArguments({ kind }: RunView, args: readonly unknown[]): readonly unknown[] {
+function checkArguments({ kind }: RunView, args: readonly unknown[] | undefined): Verdict {
   try {
-    checkStart(kind, args)
-    return args
+    if (args !== undefined) checkStart(kind, args)
+    return undefined
   } catch (error) {
-    throw new RetryRefusal(`its new arguments are refused (${describeError(error)})`)
+    return blocked(`its new arguments are refused (${describeError(error)})`)
   }
 }
 
@@ -166,13 +235,13 @@ function takeBackCancel({ run }: RunRow): void {
 }
 
 /** Stores what the nursery passes on to the retries of its children. */
-function withWishes(
+function withRetryOptions(
   nursery: OpenNursery,
-  { ignoreCleanUp, restartChildren }: Wishes,
+  { ignoreCleanUp, restartChildren }: RetryOptions,
   target: Target | undefined,
 ): OpenNursery {
-  const told = { ...nursery, ignoreCleanUp, restartChildren }
+  const withOptions = { ...nursery, ignoreCleanUp, restartChildren }
   const start = target?.named[0]!.id ?? ''
-  if (target?.inChild === undefined || nurseryIdOf(start) !== nursery.id) return told
-  return { ...told, goesBack: { start, from: target.inChild } }
+  if (target?.inChild === undefined || nurseryIdOf(start) !== nursery.id) return withOptions
+  return { ...withOptions, goesBack: { start, from: target.inChild } }
 }

@@ -8,27 +8,23 @@ import type { Origin, Parent } from '../../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../../kind/run-state.ts'
 import { encodeValue, readArguments } from '../format/journal.ts'
 import { place, placementOf } from '../format/placement.ts'
+import type { ChildRetry, RetryAnswer, RetryRequest } from '../format/retry-types.ts'
+import { waitsOf } from '../format/run.ts'
 import { retryStuck } from '../row/requests.ts'
 import type { RunRow } from '../row/run-row.ts'
-import { waitsOf } from '../format/run.ts'
 import { begin } from '../row/starts.ts'
 import { checkChildren } from './check-children.ts'
 import { applyPlan, planChild, planRetry, recordRetry } from './plan.ts'
-import { describeChildRefusal, RetryRefusal } from './refusal.ts'
-import type { ChildRetry, RetryAnswer, RetryRequest } from '../format/retry-types.ts'
+import { describeChildRefusal, type RetryRefusal } from './refusal.ts'
 
 const MAX_REFUSAL_LENGTH = 6_000
 
 export async function retry(row: RunRow, request: RetryRequest): Promise<RetryAnswer> {
   if (row.run.retryId === request.id) return true
-  try {
-    const answer = hasEnded(row.run) ? await retryEnded(row, request) : retryOpen(row, request)
-    if (answer !== false && request.dryRun !== true) row.run.retryId = request.id
-    return answer
-  } catch (error) {
-    if (!(error instanceof RetryRefusal)) throw error
-    return textOf(error.message)
-  }
+  const answer = hasEnded(row.run) ? await retryEnded(row, request) : retryOpen(row, request)
+  if (typeof answer === 'string') return textOf(answer)
+  if (answer !== false && request.dryRun !== true) row.run.retryId = request.id
+  return answer
 }
 
 /** Starts a child for a parent that was retried. It goes on if it can. */
@@ -55,10 +51,10 @@ export async function retryChild(
   if (undone > 0) row.run.undone = undone
 }
 
-function retryOpen(row: RunRow, { from, isFromStart, dryRun }: RetryRequest): boolean {
+function retryOpen(row: RunRow, { from, isFromStart, dryRun }: RetryRequest): RetryAnswer {
   const { run } = row
-  if (run.status === 'new') throw new RetryRefusal('it was never started, or has been deleted')
-  if (from !== undefined || isFromStart === true) throw new RetryRefusal('it has not ended: cancel or kill it first')
+  if (run.status === 'new') return 'it was never started, or has been deleted'
+  if (from !== undefined || isFromStart === true) return 'it has not ended: cancel or kill it first'
   if (run.status !== 'stuck' && (run.status !== 'waiting' || run.wait.type !== 'step')) return false
   if (dryRun === true) return true
   recordRetry(row, {})
@@ -69,22 +65,18 @@ function retryOpen(row: RunRow, { from, isFromStart, dryRun }: RetryRequest): bo
   return true
 }
 
-async function retryEnded(row: RunRow, request: RetryRequest): Promise<Exclude<RetryAnswer, string>> {
+async function retryEnded(row: RunRow, request: RetryRequest): Promise<RetryAnswer> {
   const { from, isFromStart } = request
   const { status, parent, successor, user, trace } = row.run
   if (status === 'done' && from === undefined && isFromStart !== true) return false
   if (parent !== undefined) {
     const { workflow, key } = topmostOf(row.self.key)
-    throw new RetryRefusal(
-      `its parent has been told of its end: retry the topmost run, ${workflow} ${JSON.stringify(key)}`,
-    )
+    return `its parent has been told of its end: retry the topmost run, ${workflow} ${JSON.stringify(key)}`
   }
-  if (successor !== undefined) throw new RetryRefusal('a newer run is taking its place')
+  if (successor !== undefined) return 'a newer run is taking its place'
   const args = await readArguments(row.host.loadTimer, row.path, row.run)
   if (args === undefined)
-    throw new RetryRefusal(
-      'it has ended before its arguments were stored: start it again, from SQL or with { replace: true }',
-    )
+    return 'it has ended before its arguments were stored: start it again, from SQL or with { replace: true }'
   if (isFromStart === true) {
     row.delete()
     begin(row, args, { user, trace })
@@ -92,7 +84,10 @@ async function retryEnded(row: RunRow, request: RetryRequest): Promise<Exclude<R
     return true
   }
   const plan = await planRetry(row, request)
-  const warnings = (plan.warnings ?? []).concat(await checkChildren(row, plan, request))
+  if (plan.type !== 'plan') return plan.reason
+  const ofChildren = await checkChildren(row, plan, request)
+  if ('reason' in ofChildren) return ofChildren.reason
+  const warnings = [...plan.warnings, ...ofChildren]
   if (request.dryRun !== true) await applyPlan(row, plan, request)
   return warnings.length === 0 || { warning: textOf(warnings.join('. It also ')) }
 }
@@ -106,14 +101,10 @@ async function resumeChild(
 ): Promise<void> {
   const { run, kind } = row
   run.parent = parent
-  try {
-    const plan = await planChild(row, args, options)
-    if (run.round === undefined && row.definition.limits !== undefined) place(run, kind, placementOf(kind, args))
-    await applyPlan(row, plan, options)
-  } catch (error) {
-    if (!(error instanceof RetryRefusal)) throw error
-    reportRefusal(row, parent, error)
-  }
+  const plan = await planChild(row, args, options)
+  if (plan.type !== 'plan') return reportRefusal(row, parent, plan)
+  if (run.round === undefined && row.definition.limits !== undefined) place(run, kind, placementOf(kind, args))
+  await applyPlan(row, plan, options)
 }
 
 function reportRefusal(row: RunRow, parent: Parent, refusal: RetryRefusal): void {

@@ -6,16 +6,18 @@ import { Cancelled } from '../../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
 import { baseNameOf, firstTryOf } from '../../kind/run-names.ts'
-import { type Effects, never, type Observer } from '../replay/effects.ts'
-import { Execution } from '../replay/flow.ts'
-import type { OperationResult, Journal } from '../format/journal.ts'
+import type { Journal, OperationResult } from '../format/journal.ts'
 import type { Finish, Operation } from '../format/operation-types.ts'
 import type { OpenNursery, Outcome } from '../format/run.ts'
+import { type Effects, never, type Observer } from '../replay/effects.ts'
+import { Execution } from '../replay/flow.ts'
 import type { RunView } from './draft.ts'
-import { RetryRefusal } from './refusal.ts'
 
 /** The time for each replay by which a retry finds out what to repeat. @limit Internal */
 const RETRY_REPLAY_MS = 20_000
+
+/** The message is the reason for refusing the retry. */
+export class ReplayTimeout extends Error {}
 
 /** The times count events. */
 interface Call {
@@ -57,7 +59,7 @@ export class Trace implements Effects, Observer {
     this.#journal = journal
   }
 
-  /** @param nurseries those that the retry opens again @param prepare called before the replay @throws RetryRefusal */
+  /** @param nurseries those that the retry opens again @param prepare called before the replay @throws ReplayTimeout */
   static async of(
     { kind, self, run }: RunView,
     journal: Journal,
@@ -72,7 +74,7 @@ export class Trace implements Effects, Observer {
       void scope.run(() => new Execution(kind, self.key, { ...run, nurseries }, journal, trace).run())
       const hasStopped = await waitAtMost(RETRY_REPLAY_MS, trace.#stopped.promise, { scopes: [currentScope()] })
       if (hasStopped === true) return trace
-      throw new RetryRefusal(`its replay takes over ${RETRY_REPLAY_MS} ms: move slow code into steps`)
+      throw new ReplayTimeout(`its replay takes over ${RETRY_REPLAY_MS} ms: move slow code into steps`)
     } finally {
       scope.cancel('the replay is over')
       scope.close()
