@@ -25,7 +25,10 @@ export function filterFor(act: BulkAct, { where, prefix = '' }: EntityFilter): E
   return { prefix, where: { status: DEFAULT_STATUS[act], ...where } }
 }
 
-/** It goes from the oldest run to the newest. A retry keeps a run's start, so it meets no run twice. @throws the first error, once no request is open */
+/**
+ * Changes the runs from the oldest to the newest. A retry keeps a run's start time, so no run comes twice.
+ * @throws the first error, once no request is open
+ */
 export async function changeRuns({ filter, total, list, change, onProgress }: BulkJob): Promise<BulkReport> {
   const runs = list({ ...filter, orderBy: { startedAt: 'asc' }, limit: total })
   const errors: unknown[] = []

@@ -16,7 +16,7 @@ type Target = Pick<TimerEntry, 'path' | 'name' | 'id'>
 interface Loaded {
   /** The targets that are still stored. */
   readonly timers: TimerEntry[]
-  /** By path. None is newer than its timers, so while its revision holds, none of them was set again. */
+  /** By path. No row was read later than its timers. So while a row keeps its revision, none of its timers was set again. */
   readonly rows: Map<string, StoreResult>
 }
 
@@ -49,7 +49,7 @@ async function tryChange(store: Store, act: WorkAct, targets: readonly Target[])
   return outcomes
 }
 
-/** Rows and timers share one request, because a busy key may change again within a second one. */
+/** Loads rows and timers in one request, because a busy key could change between two. */
 async function loadTargets(store: Store, targets: readonly Target[], needsState: boolean): Promise<Loaded> {
   const wanted = targets.map(({ path, name }) => ({ path, timer: name, skipsState: !needsState }))
   const loaded: Loaded = { timers: [], rows: new Map() }
@@ -89,7 +89,10 @@ async function remove(store: Store, timers: readonly TimerEntry[], rows: Loaded[
   return applied.flatMap((path) => byPath.get(path)!.map(({ id }) => id))
 }
 
-/** A new revision would make the store refuse a running attempt of other work. That holds the key, so none is needed. */
+/**
+ * The write that deletes timers. If an attempt of another timer holds the key, the revision stays, because a new one
+ * would make the store refuse that attempt.
+ */
 async function removalOf(
   store: Store,
   timers: readonly TimerEntry[],

@@ -11,7 +11,7 @@ import type { StoreResult, StoreWrite } from '../store/store.ts'
  * @limit Internal
  */
 export const MAX_OPERATOR_TRIES = 100
-/** The longest pause between two of them. It does not grow, because waiting makes a busy key no quieter. */
+/** The longest pause between two tries. There is no backoff, because waiting makes a busy key no quieter. */
 const TRY_PAUSE_MS = 20
 
 /** Repeats a read and its write until that returns a value. Returns undefined at the limit. */

@@ -1,4 +1,4 @@
-// Erases entities for good. It keeps no place in the store, so an interrupted run is finished by running it again.
+// Erases entities for good. No progress is stored: to finish an interrupted erase, run it again.
 import { pause } from '../../node/async/wait-at-most.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
@@ -76,7 +76,7 @@ function keptBusy(): Error {
   )
 }
 
-/** Work that has not been stopped yet can write to keys that are done. So only a pass that finds nothing is the last. */
+/** Repeats until a pass finds nothing, because running work can write erased keys again. Returns false at the limit of passes. */
 async function* eraseUntilEmpty(eraser: Eraser, paths: TextRange): AsyncGenerator<Erased, boolean> {
   for (let pass = 0; pass < MAX_ERASE_PASSES; pass++) {
     const timers = yield* eraseTimers(eraser.store, paths)
@@ -104,7 +104,7 @@ async function* eraseTimers(
   }
 }
 
-/** Returns whether it has found any. A row that changes meanwhile is left to the next pass. */
+/** Deletes rows, and returns whether there were any. A row that changes meanwhile is left to the next pass. */
 async function* eraseRows(eraser: Eraser, paths: TextRange): AsyncGenerator<Erased, boolean> {
   const { store, onDeleted, isTree } = eraser
   let hadRows = false
@@ -123,7 +123,7 @@ async function* eraseRows(eraser: Eraser, paths: TextRange): AsyncGenerator<Eras
   return hadRows
 }
 
-/** The receipts themselves stay until they expire, so that a repeated call does not run again. */
+/** Erases the results in receipts. The receipts stay until they expire, so that a repeated call does not run again. */
 async function* eraseResults(store: Store, paths: TextRange): AsyncGenerator<Erased> {
   let cursor: string | undefined
   do {

@@ -24,7 +24,7 @@ export async function* findOrphans(store: Store, runs: TextRange): AsyncGenerato
   }
 }
 
-/** The store does not list a workflow that was never served, although starts may wait for it. */
+/** The stored and the declared workflows. The store does not list one that was never served, although starts may wait for it. */
 async function findWorkflows(store: Store): Promise<Set<string>> {
   const declared = [...kinds.values()].filter(({ workflow }) => workflow !== undefined).map(({ name }) => name)
   return new Set([...(await findStoredWorkflows(store)), ...declared])

@@ -81,7 +81,7 @@ function distinct(timers: readonly TimerEntry[]): TimerEntry[] {
   return [...new Map(timers.map((timer) => [timer.id, timer])).values()].toSorted(parkedFirst)
 }
 
-/** It ignores `due`, so that a list keeps its order from one attempt to the next. */
+/** Sorts parked timers first, and then by path and name. `due` is ignored, so that a list keeps its order between attempts. */
 function parkedFirst(a: TimerEntry, b: TimerEntry): number {
   return Number(isParked(b)) - Number(isParked(a)) || compare(a.path, b.path) || compare(a.name, b.name)
 }

@@ -11,7 +11,7 @@ export const WORK_ACTS = ['retry', 'drop'] as const
 export type WorkStatus = (typeof WORK_STATUSES)[number]
 export type WorkAct = (typeof WORK_ACTS)[number]
 
-/** It has no arguments, which may be large and private. */
+/** A timer or send without its arguments, which may be large and private. */
 export interface Work {
   readonly key: string
   /** `timer:` and its name, or `send:` and its id. */
@@ -21,7 +21,7 @@ export interface Work {
   /** Null if the stored call is damaged. */
   readonly function: string | null
   readonly status: WorkStatus
-  /** How many have failed. */
+  /** The number of failed attempts. */
   readonly attempts: number
   /** Milliseconds since 1970; null while it is parked. */
   readonly due: number | null

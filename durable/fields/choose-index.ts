@@ -25,7 +25,7 @@ function scoreOf(index: readonly string[], query: Shape): number {
   return 3 * narrowing + sorting
 }
 
-/** A query of runs without a status has this condition, which narrows nothing. */
+/** Whether a query lists every status, as a query of runs does by default. That condition narrows nothing. */
 function listsAllStatuses(index: readonly string[], query: Shape): boolean {
   return (
     isSharedIndex(index) && index[0] === 'status' && listedValues(query, 'status')?.length === STARTED_STATUSES.length

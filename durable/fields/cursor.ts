@@ -24,7 +24,7 @@ function describeOrder(order: Order): string {
   return order.map(({ field, isDescending }) => (isDescending ? `-${field}` : field)).join()
 }
 
-/** Returns nothing unless it is a list of texts that a store can take. */
+/** Returns a cursor's parts, or none unless all are texts that a store can take. */
 function parse(cursor: string): string[] {
   try {
     const parts: unknown = JSON.parse(Buffer.from(cursor, 'base64url').toString())

@@ -10,11 +10,14 @@ import { wholeKind } from './stale-rows.ts'
 export class FieldTypes {
   readonly #fields: KindFields
   readonly #onChange: () => void
-  /** All by field. */
+  /** Each map has the letters of types, by field. */
   #declared = new Map<string, string>()
   readonly #added = new Map<string, string>()
   readonly #removed = new Map<string, string>()
-  /** Found absent by the last review. Another replica may have stored one before it heard of that. */
+  /**
+   * The types for which the last review found no row. They are checked again, because another replica may have stored
+   * one before it heard of the removal.
+   */
   #lastRemoved = new Map<string, string>()
 
   /** @param onChange called when the declaration needs a change */
@@ -27,7 +30,7 @@ export class FieldTypes {
     return this.#lastRemoved.size > 0 || this.#declared.values().some((types) => types.length > 1)
   }
 
-  note(values: FieldValues): void {
+  record(values: FieldValues): void {
     for (const name of this.#fields.names) this.#recordType(name, values[name]![0]!)
   }
 
@@ -50,7 +53,7 @@ export class FieldTypes {
     }
   }
 
-  /** Keeps the known types while other code has the declaration, which forgets them. */
+  /** Remembers the known types while other code owns the declaration, because that code's declaration drops them. */
   keep(): void {
     for (const [name, types] of this.#declared) this.#added.set(name, types + (this.#added.get(name) ?? ''))
     this.#declared.clear()
@@ -81,7 +84,7 @@ export class FieldTypes {
     this.#onChange()
   }
 
-  /** The repair notes the types of stale rows. */
+  /** Looks only at current rows. The repair records the types of stale rows. */
   async #hasRowOfType(store: Store, version: number, field: string, type: string): Promise<boolean> {
     const { name, indexes } = this.#fields.kind
     const query = { ...wholeKind(name, version), where: [{ field, ...rangeOfType(type) }], order: [], limit: 1 }

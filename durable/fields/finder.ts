@@ -61,7 +61,7 @@ export class Finder {
     return matches
   }
 
-  /** It needs no fields, so it also works during a repair, and on a store that cannot query. */
+  /** Reads a page in the order of keys. That needs no fields, so it also works during a repair, and on a store that cannot query. */
   async #pageByKeys({ prefix, afterPath, after }: Query, limit: number): Promise<Page> {
     const last = [afterPath, after?.path]
       .filter((path) => path !== undefined)

@@ -14,7 +14,7 @@ export class PageBuilder {
   readonly #limit: number
   #rows: FoundRow[] = []
   #bytes = 0
-  /** Rows after this one were left out, so later ones must be too. */
+  /** The page's last row, once any row was dropped. Rows that sort after it must be dropped too, or the page would have a gap. */
   #end: FoundRow | undefined
 
   constructor({ order, limit }: Pick<StoreQuery, 'order' | 'limit'>, start: Page = { rows: [], isLast: true }) {

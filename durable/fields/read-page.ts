@@ -16,7 +16,7 @@ const MAX_KEPT_COUNTS = 1_000
 
 type StorePage = Awaited<ReturnType<FieldStore['queryByFields']>>
 
-/** The matches of recent long lists. They choose a plan, and never change an answer. */
+/** The numbers of matches of recent long lists. They choose a plan, and never change an answer. */
 const counts = new Map<string, { readonly matches: number; readonly at: number }>()
 
 /** Like the store's `queryByFields`. @throws StoreFailed */

@@ -33,7 +33,7 @@ export interface Query extends Pick<
   readonly after: Position | undefined
 }
 
-/** It does not know which fields the kind has. @throws InvalidArgument */
+/** Checks a query's form, but not whether the kind has its fields. @throws InvalidArgument */
 export function readQuery(kind: string, options: EntityQuery): Query {
   const prefix = pathOf(kind, options.prefix ?? '')
   const afterPath = options.after === undefined ? undefined : pathOf(kind, options.after)

@@ -19,7 +19,7 @@ interface Failure {
   readonly message: string
 }
 
-/** Gives stale rows their fields. It keeps no place: the rows that are still stale are what is left to do. */
+/** Gives stale rows their fields. It needs no cursor, because a repaired row is no longer stale. */
 export class Repair {
   /** Why queries fail or wait now. */
   warning: string | undefined
@@ -58,7 +58,7 @@ export class Repair {
     this.#restsUntil = repaired > 0 ? 0 : performance.now() + restMs
     await this.#report(version, isLong, failures)
     if (repaired > 0) return isLong ? 0 : TRICKLE_MS
-    // Only another look ends the warning.
+    // Failed rows are tried again, so that the warning ends once they are corrected.
     return failures.length > 0 ? Math.max(FIELDS_POLL_MS, restMs) : undefined
   }
 

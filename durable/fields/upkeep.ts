@@ -41,9 +41,9 @@ export class FieldUpkeep {
   readonly #reviews: BackgroundTask
   readonly #layouts: LayoutTask
   readonly #mayHaveOldReplica: () => boolean
-  /** As it was last read or written. */
+  /** The declaration as this replica last read or wrote it. */
   #declared: Declaration | undefined
-  /** That row's revision, as it was last read. */
+  /** The revision of the declaration's row at the last read. */
   #declaredRev = 0
   #mustClaim = true
   #hasJoined = false
@@ -60,7 +60,7 @@ export class FieldUpkeep {
     this.#store = store
     this.#mayHaveOldReplica = () => !this.#hasJoined || mayHaveOldReplica()
     this.#types = new FieldTypes(this.fields, () => this.#declaring.wake())
-    this.#repair = new Repair(store, this.fields, (values) => this.#types.note(values))
+    this.#repair = new Repair(store, this.fields, (values) => this.#types.record(values))
     this.#declaring = storeTask(scope, `declaring the fields of '${kind.name}'`, FIELDS_POLL_MS, () => this.#declare())
     this.#repairs = storeTask(scope, `repairing the fields of '${kind.name}'`, FIELDS_POLL_MS, async () =>
       this.isOwner ? await this.#repair.step(this.version!) : undefined,
@@ -95,7 +95,7 @@ export class FieldUpkeep {
     await waitAtMost(LAYOUT_AT_START_MS, this.#layouts.run(), { scopes: [this.#runtime.scope] })
   }
 
-  /** Another replica may have taken this one for gone while its `setup` ran. */
+  /** Claims the declaration again. While `setup` ran, another replica may have taken this one for gone. */
   onJoined(): void {
     this.#hasJoined = true
     this.#mustClaim = true
@@ -107,11 +107,11 @@ export class FieldUpkeep {
     if (this.fields.kind.runRows?.lacksArguments(state) === true) return undefined
     const values = this.fields.valuesOf(path, state)
     if (this.version === undefined) return undefined
-    this.#types.note(values)
+    this.#types.record(values)
     return { version: this.version, values }
   }
 
-  /** Call it at each poll. */
+  /** Checks whether the owner, and any replica of an old release, are still there. Call it at each poll. */
   followReplicas(): void {
     this.#ownerAbsences = this.#isOwnerPresent() || this.#runtime.drain.hasBegun ? 0 : this.#ownerAbsences + 1
     if (this.#ownerAbsences > 0) this.#declaring.wake()
@@ -165,10 +165,10 @@ export class FieldUpkeep {
 
   async #chooseVersion(stored: Declaration | undefined): Promise<number> {
     const sample = await this.#store.list(`${this.fields.kind.name}/`)
-    // So the view has the right types from the start.
+    // Recording the sample's types gives the SQL view the right columns from the start.
     for (const row of sample) {
       const computed = await computeFields(this.#store, this.fields, row)
-      if (computed.type === 'computed') this.#types.note(computed.values)
+      if (computed.type === 'computed') this.#types.record(computed.values)
     }
     return await chooseVersion(this.#store, this.fields, stored, sample)
   }
@@ -230,7 +230,7 @@ export class FieldUpkeep {
   }
 }
 
-/** A store of the user's own may lack these methods. */
+/** Whether a store has the methods for queries. A custom store may lack them. */
 export function canQuery(store: Store): boolean {
   return store.queryByFields !== undefined && store.countByFields !== undefined && store.setFields !== undefined
 }

@@ -115,7 +115,10 @@ export class UserFinder {
     return text
   }
 
-  /** Looks for views that give the fields in doubt, at last in the whole kind. So a narrow query is not refused by chance. */
+  /**
+   * Refuses the query unless some view gives each doubtful field. The search widens to the whole kind, so that a narrow
+   * query is not refused by chance.
+   */
   async #settleDoubts(): Promise<void> {
     if (this.#viewFields?.doubtful === undefined) return
     for (const query of [{ ...this.#query, after: undefined }, readQuery(this.#query.kind, {})])
@@ -127,7 +130,7 @@ export class UserFinder {
     if (name !== undefined) throw this.#refusal(name)
   }
 
-  /** It is logged too, because a page may drop it. @param error of `fields`, which only the log gets */
+  /** Builds a refusal, and logs it, because a web page may drop the error. @param error of `fields`, which only the log gets */
   #refusal(name: string, error?: unknown): QueryRefused {
     const { kind } = this.#finder
     const orShow = this.#isInNoView(name) ? '' : ", or let 'view' return what it is made of"
@@ -136,7 +139,7 @@ export class UserFinder {
     return new QueryRefused({ code: 'UNKNOWN_FIELD', message })
   }
 
-  /** A run's other fields are made of its arguments or its place in a queue. */
+  /** Whether no view can give a field. A run's private fields, except `user`, come from its arguments or its place in a queue. */
   #isInNoView(name: string): boolean {
     return this.#finder.kind.workflow !== undefined && name !== 'user'
   }

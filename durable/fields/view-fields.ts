@@ -59,7 +59,7 @@ export class ViewFields {
     const isShown = text !== NULL_TEXT && text === tryFieldText(valueAt(view, [name]))
     const { reads, hidden } = isShown ? { reads: [], hidden: [] } : this.#trace(view)
     const verdict = this.#judge(view, name, reads, hidden)
-    // Any view that gives the field justifies a null. Another value needs one that hides the same.
+    // Any view that gives the field confirms a null. Other values need such a view that hides the same properties.
     const ofShape = [name, ...hidden.map(patternOf)].join('\n')
     const doubt = text === NULL_TEXT ? name : ofShape
     if (verdict === 'given') this.#settle([name, ofShape])

@@ -45,7 +45,7 @@ function senderOf(client: Client): (text: string) => unknown {
   )
 }
 
-/** The database would tell too, but a query could wait for ever for the connection that its caller holds. */
+/** Recognises a pool by its shape. Asking the database could wait for ever for the connection that the caller holds. */
 function isPool(client: Client): boolean {
   if (client.$client !== undefined) return isPool(client.$client)
   if (typeof client.executeQuery === 'function') return client.isTransaction === false
@@ -59,7 +59,7 @@ function kyselyQuery(sql: string): object {
   return { sql, parameters: [], query, queryId: { queryId: 'greenroom' } }
 }
 
-/** It goes by position, because a plug-in may rename columns. */
+/** Picks the column by position, because a plug-in may rename columns. */
 function firstColumn(result: unknown): unknown[] {
   const rows = Array.isArray(result) ? result : (result as { rows?: unknown } | undefined)?.rows
   if (!Array.isArray(rows)) return []

@@ -7,7 +7,7 @@ export interface StorePlace {
   /** Quoted. */
   readonly schema: string
   readonly id: string | undefined
-  /** Names it in messages. */
+  /** Names the store in messages. */
   readonly description: string
 }
 

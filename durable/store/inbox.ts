@@ -5,15 +5,15 @@ import { showGiven } from '../../node/input/read-options.ts'
 import { type DumpEntry, SEND_PREFIX, TIMER_PREFIX } from './format.ts'
 import type { StoredTimer, StoreWrite } from './store.ts'
 
-/** A request's name goes on with its number. As a send, it outlasts the deletion of an earlier run with its key. */
+/** The prefix of a request's name, before its number. As a send, a request outlasts the deletion of an earlier run with its key. */
 export const REQUEST_NAME: string = `${SEND_PREFIX}request `
-/** Its id goes on with its workflow, a slash and its number. */
+/** The prefix of a request's id, before its workflow, a slash and its number. */
 export const REQUEST_ID = 'request:'
-/** The name and the id of a result of `once` go on with its step's id. */
+/** The prefixes of the name and the id of a result of `once`, before its step's id. */
 export const ONCE_NAME: string = `${TIMER_PREFIX}once `
 export const ONCE_ID = 'once:'
 
-/** A replica's access to those rows. Each method rejects with `StoreFailed`. */
+/** A replica's access to requests and the results of `once`. Each method rejects with `StoreFailed`. */
 export interface StoredInbox {
   /** The oldest request of each workflow that has any, for up to 1,000 workflows. `ms` is the server's time for finding them. */
   heads(): Promise<{ heads: { workflow: string; id: string }[]; ms: number }>
@@ -21,7 +21,7 @@ export interface StoredInbox {
    * Returns false if these workflows have got no request since the last call, except by an import or with {@link numberAfter}.
    * Unlike `heads`, it reads only the rows with new numbers.
    */
-  mayHaveNews(workflows: readonly string[]): Promise<boolean>
+  mayHaveNewRequests(workflows: readonly string[]): Promise<boolean>
   /** The first page of a workflow's requests, in order. */
   ofWorkflow(workflow: string): Promise<StoredTimer[]>
   /** The first page of a run's requests, in order. */

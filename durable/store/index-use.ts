@@ -12,7 +12,7 @@ const MAX_INDEX_RANGES = 32
 
 type Shape = Pick<StoreQuery, 'where' | 'order'>
 
-/** The index without fields is that of the versions. */
+/** Whether all kinds share an index. An empty list stands for the index of the fields' versions. */
 export function isSharedIndex(index: readonly string[]): boolean {
   return index.length === 0 || RUN_INDEXES.some((shared) => shared.join() === index.join())
 }

@@ -22,7 +22,7 @@ export interface StoreSchema extends AsyncDisposable {
   readonly location: string
   /** The name of PostgreSQL's schema, quoted for SQL. */
   readonly name?: string
-  /** All that this build knows, in order. */
+  /** All migrations that this build knows, in order. */
   readonly migrations: readonly Migration[]
   /** Whether the URL names a schema, but this is the store that release 0.3.0 used in its place. */
   readonly isFallback: boolean
@@ -32,7 +32,7 @@ export interface StoreSchema extends AsyncDisposable {
   applied(): Promise<number>
   /** Applies the next migrations in one transaction. It rejects if another process was first. */
   apply(pending: readonly Migration[]): Promise<void>
-  /** The same as SQL for an administrator. */
+  /** The SQL of `apply`, for an administrator to run. */
   script(pending: readonly Migration[]): Promise<string>
   /** The statements for a kind's missing view and indexes. SQLite has no roles that could lack the right to run them. */
   layoutScript?(layout: FieldLayout): Promise<string[]>

@@ -85,7 +85,8 @@ async function openByScheme(url: string, options: OpenStoreOptions): Promise<Sto
  */
 export async function openActorStore(runtime: ActorRuntime, from: readonly string[]): Promise<Store> {
   const { store, storeError, memoryStore = '' } = settingsOf(runtime, entityStore)
-  if (store !== undefined) return await openPatiently(runtime, store === 'memory:' ? store + memoryStore : store, from)
+  if (store !== undefined)
+    return await openWithRetries(runtime, store === 'memory:' ? store + memoryStore : store, from)
   if (storeError !== undefined) throw new InvalidArgument(storeError)
   const { mesh, name } = runtime.options
   if (isPrivateMesh(mesh))
@@ -99,15 +100,15 @@ export async function openActorStore(runtime: ActorRuntime, from: readonly strin
     const cure = `${howToWrite(dirname(dirname(file)), error)}, or set GREENROOM_STORE`
     throw new StoreFailed(`the store ${url} cannot be created (${describeError(error)}): ${cure}`, { cause: error })
   })
-  const opened = await openPatiently(runtime, url, from)
+  const opened = await openWithRetries(runtime, url, from)
   const message = `the entities of mesh '${mesh}' are stored in ${file}`
   if (isNew) logProgress('store', message)
   else areaLog('store').info(message)
   return opened
 }
 
-/** After a reboot, a program often starts a little before its database. */
-async function openPatiently({ scope }: ActorRuntime, url: string, from: readonly string[]): Promise<Store> {
+/** Retries while the store is down, because after a reboot a program often starts before its database. */
+async function openWithRetries({ scope }: ActorRuntime, url: string, from: readonly string[]): Promise<Store> {
   const deadline = performance.now() + STORE_START_MS
   for (let attempt = 1; ; attempt++) {
     try {

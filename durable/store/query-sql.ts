@@ -39,7 +39,7 @@ export function orderSql(order: StoreQuery['order'], dialect: Dialect): string {
     .join(', ')
 }
 
-/** The kind after which an index is named. No real one has a space. */
+/** The kind after which an index is named. The name for shared indexes has a space, which no real kind has. */
 export function ownerOf(kind: string, index: readonly string[]): string {
   return isSharedIndex(index) ? 'all kinds' : kind
 }
@@ -49,7 +49,7 @@ export function tagOf(kind: string, index: readonly string[] = []): string {
   return hash('sha256', JSON.stringify([kind, ...index])).slice(0, 8)
 }
 
-/** It ends with the tags of its kind and of itself, and fits PostgreSQL's 63 bytes. */
+/** An index's name ends with the tags of its kind and of its fields, and fits PostgreSQL's 63 bytes. */
 export function indexName(kind: string, index: readonly string[], suffix: string = ''): string {
   const words = unreserved([kind, ...index].join('_').replaceAll(/\W/g, '_'))
   return `${words.slice(0, 45 - suffix.length)}_${tagOf(kind)}_${tagOf(kind, index)}${suffix}`

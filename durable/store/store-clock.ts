@@ -9,7 +9,7 @@ import { type Store, StoreFailed } from './store.ts'
 export const MAX_CLOCK_OFFSET_MS = 30_000
 /** How often a replica compares the two clocks. It also does so when its own has jumped. @limit Internal */
 const COMPARE_CLOCKS_MS = 60_000
-/** The same while they differ, so that a correction of either is noticed soon. */
+/** The interval while the clocks differ, so that a correction of either is noticed soon. */
 const COMPARE_AGAIN_MS = 2_000
 const CHECK_MS = 1_000
 /** The wall clock has jumped if it has gained or lost this much on the monotonic one, as also after a suspend. */
@@ -72,12 +72,12 @@ export class StoreClock {
     this.#task.wake()
   }
 
-  /** Ends a doubt as soon as it can. */
+  /** Compares the clocks soon if {@link isInDoubt} is true. */
   wake(): void {
     this.#task?.wake()
   }
 
-  /** Waits for the comparison that ends a doubt. @throws StoreFailed */
+  /** Waits until the clocks have been compared, so that {@link now} can be trusted. @throws StoreFailed */
   async settle(): Promise<void> {
     await this.#task?.run()
     if (!this.isInDoubt) return

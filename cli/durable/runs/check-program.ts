@@ -11,7 +11,7 @@ import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { hasSignals } from '../../../node/system/platform.ts'
 import { findBootFile } from '../../../nursery/process/child-entry.ts'
 import { CHECK_VARIABLE } from '../../../durable/workflow/check/trial-channel.ts'
-import type { CheckNews, CheckRequest } from '../../../durable/workflow/check/trial-process.ts'
+import type { CheckEvent, CheckRequest } from '../../../durable/workflow/check/trial-process.ts'
 
 /** Characters that `runs check` quotes of a failed program's output. @limit Internal */
 const QUOTED_OUTPUT_LENGTH = 4_000
@@ -36,7 +36,7 @@ export function noProgram(message: string): CommandError {
 export async function checkProgram(
   request: CheckRequest,
   timeoutMs: number,
-  onNews: (news: CheckNews) => void,
+  onEvent: (event: CheckEvent) => void,
 ): Promise<void> {
   const child = spawn(process.execPath, [await findEntry()], {
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
@@ -46,7 +46,7 @@ export async function checkProgram(
   await once(child, 'spawn')
   const exited = new Promise((done) => child.once('exit', done)).then(() => killGroup(child))
   try {
-    await waitAtMost(timeoutMs, followCheck(child, request, onNews), { scopes: [currentScope()] })
+    await waitAtMost(timeoutMs, followCheck(child, request, onEvent), { scopes: [currentScope()] })
   } finally {
     child.kill('SIGKILL')
     await exited
@@ -56,7 +56,7 @@ export async function checkProgram(
 async function followCheck(
   child: ChildProcess,
   request: CheckRequest,
-  onNews: (news: CheckNews) => void,
+  onEvent: (event: CheckEvent) => void,
 ): Promise<void> {
   const done = Promise.withResolvers<void>()
   let output = ''
@@ -64,10 +64,10 @@ async function followCheck(
     pipe.setEncoding('utf8').on('data', (text: string) => {
       output = (output + text).slice(-QUOTED_OUTPUT_LENGTH)
     })
-  child.on('message', (message: { greenroomCheck?: CheckNews } | null) => {
-    const news = message?.greenroomCheck
-    if (news?.type === 'done') done.resolve()
-    else if (news !== undefined) onNews(news)
+  child.on('message', (message: { greenroomCheck?: CheckEvent } | null) => {
+    const event = message?.greenroomCheck
+    if (event?.type === 'done') done.resolve()
+    else if (event !== undefined) onEvent(event)
   })
   child.on('error', done.reject)
   child.once('close', (code, signal) => done.reject(programFailed(request.file, signal ?? `code ${code}`, output)))

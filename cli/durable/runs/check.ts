@@ -2,7 +2,7 @@ import { CommandError, EXIT } from '../../kit/command-error.ts'
 import type { Column } from '../../kit/output/table.ts'
 import { visible } from '../../kit/output/text.ts'
 import { findOpenRuns, type OpenRuns } from '../../../durable/workflow/read/stored-workflows.ts'
-import type { CheckNews } from '../../../durable/workflow/check/trial-process.ts'
+import type { CheckEvent } from '../../../durable/workflow/check/trial-process.ts'
 import { chooseStore, withStore } from '../entities/with-store.ts'
 import { checkProgram, findProgram, noProgram } from './check-program.ts'
 import type { RunsOptions } from './declare.ts'
@@ -48,7 +48,7 @@ export async function checkRuns(given: string, options: RunsOptions['check']): P
     const { url, from } = await chooseStore(options, false)
     const findings = new Findings(open)
     const request = { file, store: url, from, except, workflows: open.map(({ workflow }) => workflow) }
-    await checkProgram(request, timeout, (news) => findings.take(news))
+    await checkProgram(request, timeout, (event) => findings.take(event))
     if (!findings.isLoaded) throw timeOver(`${file} has not loaded within ${timeout} ms, so no run was checked`)
     if (findings.rows.length === 0 && except.length === 0)
       throw noProgram(`${file} has no workflow: give the module that declares or imports yours`)
@@ -80,10 +80,10 @@ class Findings {
     return [...this.#rows.keys()].toSorted().map((workflow) => this.#rows.get(workflow)!)
   }
 
-  take(news: CheckNews): void {
-    if (news.type === 'loaded') this.#onLoaded(news.workflows)
-    if (news.type === 'replayed') this.#onReplayed(news)
-    if (news.type === 'checked') this.#onChecked(news)
+  take(event: CheckEvent): void {
+    if (event.type === 'loaded') this.#onLoaded(event.workflows)
+    if (event.type === 'replayed') this.#onReplayed(event)
+    if (event.type === 'checked') this.#onChecked(event)
   }
 
   #onLoaded(workflows: readonly string[]): void {
@@ -95,7 +95,7 @@ class Findings {
     }
   }
 
-  #onReplayed({ workflow, key, problem, warning }: Extract<CheckNews, { type: 'replayed' }>): void {
+  #onReplayed({ workflow, key, problem, warning }: Extract<CheckEvent, { type: 'replayed' }>): void {
     const row = this.#rows.get(workflow)!
     row.replayed += 1
     const hasRoom = row.warnings.length < MAX_NAMED_PROBLEMS
@@ -108,7 +108,7 @@ class Findings {
     if (isNew && row.problems.length < MAX_NAMED_PROBLEMS) row.problems.push({ key, problem })
   }
 
-  #onChecked({ workflow, hasReadAll }: Extract<CheckNews, { type: 'checked' }>): void {
+  #onChecked({ workflow, hasReadAll }: Extract<CheckEvent, { type: 'checked' }>): void {
     const row = this.#rows.get(workflow)!
     if (!hasReadAll && row.replayed >= OLD_SAMPLE && row.replayed < row.open - row.stuck) this.isSample = true
     else if (row.misfits === 0) row.verdict = 'fits'

@@ -1,7 +1,7 @@
 // Migrations 5 and 6: the functions that run in an application's own transactions. A migration never changes, so this file spells
 // out its names and limits. store/inbox.ts has the same names.
 
-/** They run with their owner's rights, so no caller may put a function or an operator in their way. */
+/** The functions run with their owner's rights. A fixed search path keeps callers from substituting a function or an operator. */
 const DEFINER = 'language plpgsql security definer set search_path = pg_catalog, pg_temp'
 const PAGE_DUE = 253_370_764_800_001
 /** In MessagePack: a list of '$page' and a list of two, whose first is a float. */
@@ -90,13 +90,13 @@ begin
 end $$;`
 }
 
-/** They answer instead of raising, because each client wraps errors in its own way. */
+/** Checks the transaction and the store. A failure is returned rather than raised, because each client wraps errors in its own way. */
 function checks(schema: string): string {
   return `if xact is distinct from pg_current_xact_id_if_assigned()::text then return 'no-transaction'; end if;
   if exists (select from ${schema}.meta where id <> store) then return 'other-store'; end if;`
 }
 
-/** Its page has the time in microseconds since 1970, and `payload`. `number` and `path` are expressions. */
+/** Inserts a request, whose body has the time in microseconds since 1970, and `payload`. `number` and `path` are expressions. */
 function insertRequest(schema: string, number: string, path: string, payloadType: 'text' | 'bytes'): string {
   const tag = payloadType === 'text' ? 'db' : 'c6'
   return `declare

@@ -12,9 +12,9 @@ const RUN_ID_LENGTH = 23
 interface Probe {
   /** How many of the workflows have a request after the given number. */
   readonly found: number
-  /** The last that was drawn, or null if this role may not read it. */
+  /** The sequence's last request number, or null if this role may not read it. */
   readonly number: string | null
-  /** The open transactions that have drawn one. Only they can still commit a request with a lower number. */
+  /** The open transactions that have taken a number. Only they can still commit a request with a lower one. */
   readonly writers: readonly string[]
 }
 
@@ -29,10 +29,10 @@ export function postgresInbox(pool: Pool, schema: string, storeId: string): Stor
       const [row] = await ask<{ heads: { workflow: string; id: string }[] | null; ms: number }>(sql.heads)
       return { heads: row!.heads ?? [], ms: row!.ms }
     },
-    async mayHaveNews(workflows) {
+    async mayHaveNewRequests(workflows) {
       const [older, last] = probes
       // A transaction may have ended between the last probe's snapshot and its look at the locks, so this reads from the one before.
-      const [probe] = await ask<Probe>(sql.mayHaveNews, workflows, older?.number ?? '')
+      const [probe] = await ask<Probe>(sql.mayHaveNewRequests, workflows, older?.number ?? '')
       probes = [last, probe!]
       return probe!.found > 0 || (last?.writers.some((writer) => !probe!.writers.includes(writer)) ?? false)
     },
@@ -67,7 +67,7 @@ function statementsFor(schema: string): Record<keyof StoredInbox, string> {
         select substr(split_part(head, '/', 1), ${REQUEST_ID.length + 1}) workflow, head id from heads
         where head is not null and ${isStore} limit ${STORE_PAGE}) found`,
     // A transaction locks the sequence from before its first number until after its commit.
-    mayHaveNews: `
+    mayHaveNewRequests: `
       select (select count((select id from ${pages} and id > prefix || $3 and id < prefix || '~' order by id limit 1))
           from unnest($2::text[]) workflow, concat('${REQUEST_ID}', workflow, '/') prefix) found,
         case when has_sequence_privilege(${numbers}, 'select') then lpad(pg_sequence_last_value(${numbers})::text, 19, '0') end "number",

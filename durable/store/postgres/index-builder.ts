@@ -89,7 +89,7 @@ export class IndexBuilder {
     onWait(undefined)
   }
 
-  /** An index is invalid while it is built, and would be taken for the remains of a failed build. */
+  /** Throws while another session builds an index. That index is invalid until then, and would be dropped as a failed build. */
   async #requireNoOtherBuild(): Promise<void> {
     const { name, location, pool } = this.#schema
     const sql = 'select from pg_stat_progress_create_index where datname = current_database() and relid = $1::regclass'

@@ -9,7 +9,7 @@ import type { Statements } from './pool.ts'
 
 /** A row without fields has version 0. */
 export const VERSION = 'coalesce(fields_version, 0)'
-/** The planner has no statistics on fields, and would often read all rows by the primary key. It cannot for this. */
+/** The path in a form that the primary key cannot serve. Without statistics on fields, the planner would often scan that key. */
 export const INDEXED_PATH = "(path || '')"
 /** The first column of a shared index: the kind with its slash. */
 export const KIND_PREFIX = "left(path, strpos(path, '/'))"
@@ -19,7 +19,7 @@ const MAX_INDEXED_LENGTH = 384
 
 export interface IndexForm {
   readonly name: string
-  /** Each index has one of its own, with which a query chooses it. */
+  /** The index's `where` clause. Each is unique, so a query chooses an index by repeating its clause. */
   readonly predicate: string
   readonly columns: readonly string[]
 }

@@ -87,9 +87,9 @@ interface Claim {
 }
 
 /** The statements of one sort, which share a limit. */
-class Lane {
+class StatementQueue {
   readonly waiting = new Fifo<(claim: Claim | Promise<Claim>) => void>()
-  /** Those that have a connection, or are opening one. */
+  /** The number of statements that have a connection, or are opening one. */
   running = 0
 }
 
@@ -101,14 +101,14 @@ class ConnectionPool implements Pool {
   /** Each connection until its session has ended on the server. */
   readonly #open = new Map<Connection, Pooled>()
   readonly #idle = new Set<Connection>()
-  readonly #lanes = { main: new Lane(), readers: new Lane(), reserved: new Lane() }
-  readonly #turns = new Set(Object.values(this.#lanes))
+  readonly #queues = { main: new StatementQueue(), readers: new StatementQueue(), reserved: new StatementQueue() }
+  readonly #turns = new Set(Object.values(this.#queues))
   readonly #slotFreed = new Condition()
   /** The names of prepared statements, by their texts. */
   readonly #names = new Map<string, string>()
   #mayPrepare = true
   #opening = 0
-  /** Set if a connection has not opened while others worked. Until then, by `performance.now()`, only those are used. */
+  /** Set if a new connection has failed while others worked. Until this time, by `performance.now()`, the pool does not grow. */
   #refusedUntil: number | undefined
   #warning: string | undefined
   #hasWarned = false
@@ -119,31 +119,31 @@ class ConnectionPool implements Pool {
     this.#connector = newConnector(this.#disposed.signal)
   }
 
-  readonly query: Query = (text, values) => this.#runOnAny(this.#lanes.main, text, values)
+  readonly query: Query = (text, values) => this.#runOnAny(this.#queues.main, text, values)
 
-  readonly prepared: Query = (text, values) => this.#runPrepared(this.#lanes.main, text, values)
+  readonly prepared: Query = (text, values) => this.#runPrepared(this.#queues.main, text, values)
 
   readonly readers: Statements = {
-    query: (text, values) => this.#runOnAny(this.#lanes.readers, text, values),
-    prepared: (text, values) => this.#runPrepared(this.#lanes.readers, text, values),
+    query: (text, values) => this.#runOnAny(this.#queues.readers, text, values),
+    prepared: (text, values) => this.#runPrepared(this.#queues.readers, text, values),
   }
 
-  async #runPrepared<Row>(lane: Lane, text: string, values?: readonly unknown[]): Promise<Row[]> {
-    if (!this.#mayPrepare) return await this.#runOnAny<Row>(lane, text, values)
+  async #runPrepared<Row>(queue: StatementQueue, text: string, values?: readonly unknown[]): Promise<Row[]> {
+    if (!this.#mayPrepare) return await this.#runOnAny<Row>(queue, text, values)
     try {
-      return await this.#runOnAny<Row>(lane, text, values, this.#nameOf(text))
+      return await this.#runOnAny<Row>(queue, text, values, this.#nameOf(text))
     } catch (error) {
       const { cause } = error as { cause?: { code: string } }
       if (!WRONG_SESSION.test(cause?.code ?? '')) throw error
       // A proxy has passed for the server, and then changed or reset the session.
       areaLog('store').info(`the store ${showStore(this.#url)} loses prepared statements, so they are no longer used`)
       this.#mayPrepare = false
-      return await this.#runOnAny<Row>(lane, text, values)
+      return await this.#runOnAny<Row>(queue, text, values)
     }
   }
 
   async reserve(queryMs = this.#settings.queryMs): Promise<Reserved> {
-    const connection = await this.#take(this.#lanes.reserved)
+    const connection = await this.#take(this.#queues.reserved)
     connection.queryMs = queryMs
     return {
       query: async <Row>(text: string, values?: readonly unknown[]) => await this.#run<Row>(connection, text, values),
@@ -151,7 +151,7 @@ class ConnectionPool implements Pool {
         await connection.ownsSession().catch((error: unknown) => Promise.reject(this.#explain(error))),
       [Symbol.dispose]: () => {
         connection.end()
-        this.#leave(this.#lanes.reserved)
+        this.#leave(this.#queues.reserved)
       },
     }
   }
@@ -192,11 +192,16 @@ class ConnectionPool implements Pool {
     return this.#names.get(text)!
   }
 
-  async #runOnAny<Row>(lane: Lane, text: string, values?: readonly unknown[], name?: string): Promise<Row[]> {
+  async #runOnAny<Row>(
+    queue: StatementQueue,
+    text: string,
+    values?: readonly unknown[],
+    name?: string,
+  ): Promise<Row[]> {
     statementCount.open += 1
     let connection: Connection | undefined
     try {
-      connection = await this.#take(lane)
+      connection = await this.#take(queue)
       const rows = await this.#run<Row>(connection, text, values, name)
       this.#putBack(connection)
       return rows
@@ -206,7 +211,7 @@ class ConnectionPool implements Pool {
       throw error
     } finally {
       statementCount.open -= 1
-      if (connection !== undefined) this.#leave(lane)
+      if (connection !== undefined) this.#leave(queue)
     }
   }
 
@@ -221,28 +226,28 @@ class ConnectionPool implements Pool {
   }
 
   /** If a new connection does not open, it waits once for one of the others. Call `#leave` after the connection's use. */
-  async #take(lane: Lane, mayRepeat = true): Promise<Connection> {
+  async #take(queue: StatementQueue, mayRepeat = true): Promise<Connection> {
     if (this.#disposed.signal.aborted) throw this.#closedError()
-    const { taken } = (lane.waiting.size === 0 ? this.#enter(lane) : undefined) ?? (await this.#waitInLine(lane))
+    const { taken } = (queue.waiting.size === 0 ? this.#enter(queue) : undefined) ?? (await this.#waitInQueue(queue))
     try {
       return await taken
     } catch (error) {
-      this.#leave(lane)
-      if (mayRepeat && this.#refusedUntil !== undefined) return await this.#take(lane, false)
+      this.#leave(queue)
+      if (mayRepeat && this.#refusedUntil !== undefined) return await this.#take(queue, false)
       throw this.#explain(error)
     }
   }
 
-  #enter(lane: Lane): Claim | undefined {
-    const share = lane === this.#lanes.readers ? this.#size - 1 - this.#lanes.reserved.running : Infinity
-    const taken = lane.running < Math.max(1, Math.min(POSTGRES_CONNECTIONS, share)) ? this.#claim() : undefined
+  #enter(queue: StatementQueue): Claim | undefined {
+    const share = queue === this.#queues.readers ? this.#size - 1 - this.#queues.reserved.running : Infinity
+    const taken = queue.running < Math.max(1, Math.min(POSTGRES_CONNECTIONS, share)) ? this.#claim() : undefined
     if (taken === undefined) return undefined
-    lane.running += 1
+    queue.running += 1
     return { taken }
   }
 
-  #leave(lane: Lane): void {
-    lane.running -= 1
+  #leave(queue: StatementQueue): void {
+    queue.running -= 1
     this.#serveWaiting()
   }
 
@@ -257,7 +262,7 @@ class ConnectionPool implements Pool {
     return connection
   }
 
-  #waitInLine({ waiting }: Lane): Promise<Claim> {
+  #waitInQueue({ waiting }: StatementQueue): Promise<Claim> {
     const { promise, resolve, reject } = Promise.withResolvers<Claim>()
     const serve = (claim: Claim | Promise<Claim>): void => {
       timer.stop()
@@ -272,14 +277,14 @@ class ConnectionPool implements Pool {
     return promise
   }
 
-  /** The lanes take turns, so that none starves on a single connection. */
+  /** The queues take turns, so that none starves on a single connection. */
   #serveWaiting(): void {
-    for (const lane of this.#turns) {
-      const claim = lane.waiting.size > 0 ? this.#enter(lane) : undefined
+    for (const queue of this.#turns) {
+      const claim = queue.waiting.size > 0 ? this.#enter(queue) : undefined
       if (claim === undefined) continue
-      lane.waiting.shift()!(claim)
-      this.#turns.delete(lane)
-      this.#turns.add(lane)
+      queue.waiting.shift()!(claim)
+      this.#turns.delete(queue)
+      this.#turns.add(queue)
     }
   }
 

@@ -11,7 +11,7 @@ import { statementsFor, tablesIn } from './sql.ts'
 
 /** Writes in one statement. Each takes a lock, and a server has about 6,400 for all its clients. @limit Internal */
 const COMMIT_WRITES = 256
-/** No row has this revision, so a load with it always counts as news. */
+/** No row has this revision, so a load with it always returns the state. */
 const UNKNOWN_REV = -1
 /** No kind's name begins with this character. */
 const AFTER_ALL_PATHS = '\u{10ffff}'
@@ -298,7 +298,7 @@ function timerChanges(
   return [{ path, clears, deletes, timers }]
 }
 
-/** Each becomes an array's text here, because pg would escape every item by itself. */
+/** Turns rows into one array literal for each column, because pg would escape every item by itself. */
 function columnsOf(rows: readonly (readonly (string | number)[])[], width: number): unknown[] {
   const columns: unknown[] = []
   for (let index = 0; index < width; index++) columns.push(arrayOf(rows.map((row) => row[index]!)))

@@ -11,7 +11,7 @@ import { postgresMigrations } from './migrations.ts'
 import { openPool, type Pool } from './pool.ts'
 import { DURABLE } from './sql.ts'
 
-/** The first with `gen_random_uuid()`. */
+/** The first version with `gen_random_uuid()`. */
 const OLDEST_POSTGRES = 13
 const DEFAULT_SCHEMA = 'greenroom'
 /** A migration's wait for a table, as behind a backup. All replicas wait with it. It is tried again later. @limit Internal */
@@ -118,12 +118,13 @@ export class PostgresSchema implements StoreSchema {
     return row!.standby
   }
 
-  /** A restore with `--no-acl` gives every role the right to run them, as for any new function. */
+  /** Revokes PUBLIC's right to run the functions for applications. A restore with `--no-acl` grants it, as for any new function. */
   async closeFunctions(): Promise<string[]> {
     const open = await this.#openFunctions()
     if (open === '') return []
     const revoke = `revoke all on function ${open} from public`
-    // The next look decides: without the right, a revoke does nothing, and one of two at once fails.
+    // Only the check below tells the outcome: without the right, a revoke does nothing, and one of two concurrent
+    // revokes fails.
     await this.pool.query(revoke).catch((error: unknown) => areaLog('store').debug(describeError(error)))
     const problem = `every role with the schema of the store ${this.location} could read its states and steer its runs through ${open}`
     const grant = 'grant execute on them to the roles that need them'

@@ -94,7 +94,7 @@ function readHosts(parameters: Parameters): Host[] {
   })
 }
 
-/** They stay text, because `pg` would drop the number 0, which turns off a limit that the role has. */
+/** The timeouts stay text, because `pg` would drop the number 0, which turns off a limit that the role has. */
 function readServerTimeouts(parameters: Parameters): Record<string, string> {
   const names = ['statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout'] as const
   const given = names.filter((name) => parameters.isGiven(name))

@@ -16,7 +16,7 @@ const FIND_OLDEST = `
   where lag >= ${VACUUM_LAG} or (lag is not null and since < now() - interval '${VACUUM_WAIT_MS} ms')
   order by lag desc, since limit 1`
 
-/** Names it, with its cure. The text stays the same meanwhile, so it is logged once. @throws StoreFailed */
+/** Names the transaction or slot that holds vacuum up, with a cure. The text has no age, so it is logged only once. @throws StoreFailed */
 export async function findVacuumBlocker(pool: Pool): Promise<string | undefined> {
   const [holder] = await pool.query<Session & { slot: string | null }>(FIND_OLDEST)
   if (holder === undefined) return undefined

@@ -21,7 +21,7 @@ import { SqliteStatements } from './statements.ts'
 export interface SqliteSettings {
   readonly file: string
   readonly create: boolean
-  /** The newest that this build knows. */
+  /** The newest format that this build knows. */
   readonly format: number
   /** The SQL that creates a store. */
   readonly creation: string
@@ -405,7 +405,7 @@ export class SqliteDatabase {
     return isOurs
   }
 
-  /** Every transaction reads it, so none runs on a file that was upgraded or removed meanwhile. */
+  /** Reads and checks the meta row. Transactions do so first, so that they do not run on a file that was upgraded or removed. */
   #meta(): Meta {
     const { file, format } = this.#settings
     if (statSync(file, { bigint: true, throwIfNoEntry: false })?.ino !== this.#inode)

@@ -45,7 +45,7 @@ begin
   delete from entity_field_values where path = new.path;
   insert into entity_field_values select new.path, kind, new.rev, 0, tags, '{}' from entity_field_kinds where kind = ${KIND};
 end`
-/** They come with the first kind that has fields, so that other stores pay nothing. */
+/** The triggers are created with the first kind that has fields, so that other stores pay nothing. */
 const TRIGGERS = `
 create trigger if not exists entity_field_values_insert after insert on entities ${MARK_STALE};
 create trigger if not exists entity_field_values_update after update on entities ${MARK_STALE};

@@ -25,7 +25,7 @@ import(url).then(({ serveDatabase }) => serveDatabase(settings))
 
 export class SqliteThread implements AsyncDisposable {
   storeId = ''
-  /** Begins its messages. */
+  /** Names the store at the start of error messages. */
   readonly name: string
   readonly #file: string
   readonly #worker: Worker

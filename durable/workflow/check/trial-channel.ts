@@ -3,7 +3,7 @@
 import { channel } from 'node:diagnostics_channel'
 import type { Kind } from '../../kind/kind.ts'
 
-/** Set in that process. The processes that the program starts inherit it. */
+/** Set in the process that checks a program. The program's own child processes inherit it. */
 export const CHECK_VARIABLE = 'GREENROOM_CHECKING_RUNS'
 /** Gets an {@link OfferedWorkflow} for each call of `workflow`. */
 export const WORKFLOW_CHANNEL = 'greenroom:check:workflow'
@@ -12,7 +12,7 @@ export const START_CHANNEL = 'greenroom:check:start'
 
 export interface ReplayedRun {
   readonly key: string
-  /** Why the code does not fit it. */
+  /** Why the code does not match the run's journal. */
   readonly problem?: string | undefined
   /** The rest of a sentence that begins with the run. */
   readonly warning?: string | undefined
@@ -20,7 +20,7 @@ export interface ReplayedRun {
 
 export interface OfferedWorkflow {
   readonly name: string
-  /** Release 0.6.0 lacks it, and replays only a sample. */
+  /** Set if `replay` covers all open runs. Release 0.6.0 replays only a sample. */
   readonly readsAll?: true
   /** Replays open runs without effects. @param from the URLs of modules from which the store's driver is also resolved */
   replay(store: string, from: readonly string[]): AsyncIterable<ReplayedRun>

@@ -15,12 +15,12 @@ export interface CheckRequest {
   readonly store: string
   /** The URLs of modules from which the store's driver is also resolved. */
   readonly from: readonly string[]
-  /** Those that are known to have open runs. */
+  /** The workflows that are known to have open runs. */
   readonly workflows: readonly string[]
   readonly except: readonly string[]
 }
 
-export type CheckNews =
+export type CheckEvent =
   | { readonly type: 'loaded'; readonly workflows: readonly string[] }
   | ({ readonly type: 'replayed'; readonly workflow: string } & ReplayedRun)
   | { readonly type: 'checked'; readonly workflow: string; readonly hasReadAll: boolean }
@@ -77,6 +77,6 @@ function preventListening(onAttempt: () => void): void {
 }
 
 /** The key tells these messages from any that the program sends. */
-async function report(greenroomCheck: CheckNews): Promise<void> {
+async function report(greenroomCheck: CheckEvent): Promise<void> {
   await new Promise((resolve) => process.send!({ greenroomCheck }, resolve))
 }

@@ -33,7 +33,7 @@ async function replay(store: Store, kind: Kind, { key, run }: FoundRun): Promise
   const warnings: string[] = []
   let problem = await dryReplay(loadTimer, kind, { key, run }, (text) => warnings.push(text))
   if (lacksPage) {
-    // It may have restarted, or ended and been deleted.
+    // The run may have restarted meanwhile, or ended and been deleted.
     const latest = decodeRun((await store.load([{ path: pathOf(kind.name, key) }]))[0]!.state)
     if (latest.id !== run.id) return isOpen(latest) ? await replay(store, kind, { key, run: latest }) : { key }
     problem = 'a page of its journal is not in the store'

@@ -38,7 +38,7 @@ export function showPlace(place: string | undefined): string {
   return place === undefined ? '' : ` (${place})`
 }
 
-/** The frame of the built-in function that has caused a call of a promise hook, if it was one. */
+/** The frame that has triggered a promise hook, if it belongs to a built-in function. */
 export function callingBuiltIn(hook: (...args: never[]) => void): NodeJS.CallSite | undefined {
   const [frame] = callersOf(hook, 1)
   return frame?.getLineNumber() === null ? frame : undefined
@@ -52,7 +52,7 @@ export function callersOf(hook: (...args: never[]) => void, count: number): Node
   )
 }
 
-/** The place of the running code in each `Promise.all` and its like that is known to await it. */
+/** The running code's index in each `Promise.all`, or similar call, that the async stack shows. */
 export function currentBranch(): number[] {
   return framesAbove(currentBranch, DEEP_FRAMES).flatMap((frame) => frame.getPromiseIndex() ?? [])
 }

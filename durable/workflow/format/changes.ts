@@ -8,12 +8,12 @@ export function isRemoved({ removed }: Definition, id: string): boolean {
   return removed.size > 0 && (removed.has(baseNameOf(id)) || removed.has(nameOf(id)))
 }
 
-/** Whether a run waits for something that has left the code. */
+/** Whether a run waits in an operation that `changes` lists as removed. */
 export function waitsInVain(definition: Definition, run: Run): boolean {
   return run.status === 'waiting' && !isDelayed(run) && isRemoved(definition, run.wait.id)
 }
 
-/** Returns a warning if a run's next operation is an added wait in the place of the removed one that it has begun. */
+/** Returns a warning if a run has begun a removed wait, and an added wait takes its place. The time would count from zero again. */
 export function describeNewWait(definition: Definition, { wait }: Run, next: Operation): string | undefined {
   if (wait === undefined || !isRemoved(definition, wait.id) || !definition.added.has(nameOf(next.id))) return undefined
   if (![wait, next].every(({ type }) => type === 'sleep' || type === 'receive')) return undefined

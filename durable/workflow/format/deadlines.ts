@@ -17,24 +17,27 @@ function hasSignal({ unread }: Run, wait: Wait): boolean {
   return awaitedNames(wait).some((name) => unread.has(name))
 }
 
-/** Marks what has timed out. Every message begins with this, so the row is still as it was at each deadline. */
+/** Marks the waits and nurseries that have timed out. This runs before each message, so it sees the row as it was at each deadline. */
 export function passDeadlines(run: Run, now: number): void {
   const { wait } = run
   if (wait?.type === 'receive' && now >= wait.until && !hasSignal(run, wait)) wait.hasTimedOut = true
   for (const nursery of run.nurseries) if (now >= deadlineOf(nursery)) passDeadline(run, nursery)
 }
 
-/** When a nursery's deadline must be looked at, or `Infinity` if that is settled. */
+/** A nursery's deadline, or `Infinity` if the nursery is already cancelled or overdue. */
 export function deadlineOf({ cause, isOverdue, deadline }: OpenNursery): number {
   return cause === undefined && isOverdue !== true ? deadline : Infinity
 }
 
-/** The nurseries around an operation that have no time for it. */
+/** The nurseries among these scopes whose deadline has passed, so that no new operation may begin. */
 export function overdueAround(run: Run, scopes: readonly string[]): OpenNursery[] {
   return run.nurseries.filter(({ id, isOverdue }) => isOverdue === true && scopes.includes(id))
 }
 
-/** Takes a timeout back if the children have ended in time, and only their reports were late. Call it for each of those. */
+/**
+ * Takes a timeout back if the children ended in time, and only their reports were late. Call it for each late report.
+ * @param isDecisive whether the child has failed the nursery or won its race
+ */
 export function undoTimeoutIfInTime(nursery: OpenNursery, isDecisive: boolean): void {
   if (nursery.cause !== 'timeout' || nursery.unreported === undefined) return
   nursery.unreported -= 1
@@ -45,9 +48,9 @@ export function undoTimeoutIfInTime(nursery: OpenNursery, isDecisive: boolean): 
 
 function passDeadline(run: Run, nursery: OpenNursery): void {
   const { wait } = run
-  const hasOnlyToGoOn =
+  const wasReadyInTime =
     wait !== undefined && wait.type !== 'step' && wait.type !== 'start' && isReady(run, wait, nursery.deadline - 1)
-  if (nursery.open === 0 && hasOnlyToGoOn) nursery.isOverdue = true
+  if (nursery.open === 0 && wasReadyInTime) nursery.isOverdue = true
   else nursery.cause = 'timeout'
   if (wait?.type === 'join' && wait.nursery === nursery.id) nursery.unreported = nursery.open
 }

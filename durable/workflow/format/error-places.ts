@@ -2,7 +2,7 @@ import { isObject } from '../../../node/errors/is-error.ts'
 import { placeOfError } from './call-site.ts'
 import type { Journal } from './journal.ts'
 
-/** A replay notes where its operations are called only this near to the journal's end, because stacks are costly. */
+/** A replay records call sites only for this many operations at the journal's end, because stacks are costly. */
 const TRACED_OPERATIONS = 100
 
 /**
@@ -19,7 +19,7 @@ export class ErrorPlaces {
     this.#journal = journal
   }
 
-  /** Begins an operation, and notes its line for any error that it throws. The rejection counts as handled. */
+  /** Begins an operation, and records its call site for any error that it throws. The rejection counts as handled. */
   trace<T>(operation: () => Promise<T>): Promise<T> {
     const site = this.#journal.operations.size <= TRACED_OPERATIONS ? new Error('an operation') : undefined
     this.site = site

@@ -24,10 +24,10 @@ interface RetryError {
   readonly thrown?: Uint8Array | undefined
 }
 
-/** Kept beside a state and not in it, because callers get only the error's text. */
+/** The encoded error of the step that a run will retry. It is kept outside the state, because callers get only the error's text. */
 const retryErrors = new WeakMap<WaitingFor, Uint8Array>()
 
-/** Call it before a run's error is stored, which then has the id of this log line. */
+/** Logs an error that users will not see. Call it before storing the error, so that the stored error has the log line's id. */
 export function logForUsers(kind: Kind, key: string, error: unknown): void {
   if (kind.allow === undefined) return
   giveIds(error)

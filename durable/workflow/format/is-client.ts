@@ -68,12 +68,12 @@ export function membersOf(object: object): Map<string, PropertyDescriptor> {
   return members
 }
 
-/** An `await` or a log reads these, so they must not throw. */
+/** Whether `await` or a logger reads this property by itself. Reading it must then never throw. */
 export function isImplicit(key: string): boolean {
   return key === 'then' || key === 'constructor'
 }
 
-/** The objects in its own fields. It runs no getter. */
+/** The objects in a value's own fields, found without running a getter. */
 export function ownObjects(value: object): object[] {
   return Object.values(Object.getOwnPropertyDescriptors(value))
     .map((field): unknown => field.value)

@@ -16,7 +16,7 @@ import { restoreExtras } from './step-result.ts'
 
 /** The encoded arguments or result of a run, result of a step, or value of a signal. @limit Workflows */
 export const MAX_RUN_VALUE_BYTES = 1_000_000
-/** What an entry takes beside its value. */
+/** The bytes that an entry may take beside its value. */
 const ENTRY_MARGIN_BYTES = 4_096
 /** The tail of a journal moves to a page at this size. PostgreSQL would compress a row of twice that. */
 const PAGE_BYTES = 1_200
@@ -33,10 +33,10 @@ export const ORDER_MARK = { type: 'cancel', id: 'steps that need greenroom 0.7.0
 export interface OperationEntry {
   readonly type: 'step' | 'sleep' | 'receive' | 'nursery' | 'start' | 'next' | 'cancel' | 'join'
   readonly id: string
-  /** When it began, and how long it took. */
+  /** When the operation began, and how long it took. */
   readonly at: number
   readonly ms: number
-  /** That of a `receive` is filled in from its signal when the journal is read. */
+  /** The result. A `receive` stores none, and gets its signal's value when the journal is read. */
   value?: unknown
   readonly error?: unknown
   /** For a step: the number of its last attempt unless that is 1, and where its error was thrown. */
@@ -46,7 +46,7 @@ export interface OperationEntry {
   readonly group?: GroupMark
   /** For a step whose number depends on timing: the branch that has called it. */
   readonly branch?: string
-  /** Its place in the journal. It is filled in when the journal is read, but only after {@link ORDER_MARK}. */
+  /** The entry's index in the journal. It is not stored, but filled in on reading, for entries after {@link ORDER_MARK}. */
   position?: number
   /** Set inside `flow.shield`. */
   readonly isShielded?: true
@@ -83,11 +83,11 @@ export interface RetryEntry {
   /** The failed step that release 0.5.0 has retried, which sets no other field. Later releases leave it empty. */
   readonly id: string
   readonly at?: number
-  /** Its options, for `runs show`. */
+  /** The retry's options, for `runs show`. */
   readonly flags?: string
   /** Whether `flow.now()` moves to `at`. */
   readonly setsTime?: boolean
-  /** The steps that it has marked with `isRetried`. */
+  /** The ids of the steps that this retry has marked with `isRetried`. */
   readonly steps?: readonly string[]
   /** The last start of a child that goes on. Up to there, the code must compute the same names and arguments as before. */
   readonly lastStart?: string | undefined
@@ -190,7 +190,7 @@ export class Journal {
   readonly retries: { readonly entry: RetryEntry; readonly operationsBefore: number }[] = []
   readonly #load: LoadTimer
   readonly #path: string
-  /** By name, those that have not been received. `number` gives their order. */
+  /** The unread signals, by name. `number` gives their order of arrival. */
   readonly #signals = new Map<string, { value: unknown; page: number; number: number }[]>()
   #signalsRead = 0
   /** By nursery. */
@@ -220,7 +220,7 @@ export class Journal {
     this.#page = tail
   }
 
-  /** How far it has read, and where the unread signals are. */
+  /** How far the journal has been read, and which pages have unread signals. */
   describeRead(): Restart['read'] {
     const pages = new Set<number>()
     for (const signals of this.#signals.values()) for (const { page } of signals) pages.add(page)
@@ -259,7 +259,7 @@ export class Journal {
     return children
   }
 
-  /** Skips to the start of a round. Unless it has read all that came before, it gets the signals from the kept pages. */
+  /** Skips to the start of a round. If that skips entries, the unread signals are loaded from the pages that the restart has kept. */
   async #enterRound(run: Run, { firstPage, firstEntry, signalPages }: NonNullable<Run['round']>): Promise<void> {
     if (this.#position < firstEntry) {
       this.#signals.clear()

@@ -40,11 +40,11 @@ export function decodeRun(state: Uint8Array | undefined): Run {
 /** A replica's own calls and loads for runs. Most need no receipts, because a fence or the row's status shows a repeat. */
 export class LocalCalls {
   readonly #actor: CancelScope
-  /** A stopping actor still commits a step that has finished. */
+  /** Outlives the actor's cancel, so that a stopping actor still commits a finished step. */
   readonly #lasting: CancelScope
   readonly #calls: Calls
   readonly #clock: StoreClock
-  /** Apart from those of calls, which must not wait for a long journal. */
+  /** Batched apart from the loads of calls, so that no call waits for a long journal. */
   readonly #loads: Loads
 
   constructor(actor: CancelScope, calls: Calls, store: Store, clock: StoreClock) {

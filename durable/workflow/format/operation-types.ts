@@ -6,7 +6,7 @@ import type { GroupMark, Run, Wait } from './run.ts'
 
 interface Named {
   readonly id: string
-  /** The scopes whose cancel reaches it, the outermost first. */
+  /** The scopes whose cancel reaches the operation, the outermost first. */
   readonly scopes: readonly string[]
 }
 
@@ -26,7 +26,7 @@ export type StepOperation = Named & {
   readonly isInGroup?: boolean
   /** Set if the journal needs its order mark before this step. */
   readonly addsOrderMark?: boolean
-  /** What its idempotency key is made of. That is its id, except after some retries. */
+  /** The id from which the step's idempotency key is made. It differs from `id` only after some retries. */
   readonly keyId: string
 }
 
@@ -38,9 +38,9 @@ export type StartOperation = Named & {
   readonly bytes: number
   /** Set if the code has gone on already. A cancel then only keeps the child from starting. */
   readonly isDeferred?: true
-  /** Set if it starts an unfinished child again, while the code is still replaying. */
+  /** Set if an unfinished child starts again after a retry, while the code is still replaying. */
   readonly isRetried?: true
-  /** How often a retry has undone it. */
+  /** How often retries have undone this start. */
   readonly undone?: number | undefined
 }
 
@@ -52,7 +52,7 @@ export type Operation =
       readonly type: 'receive'
       readonly timeoutMs: number
       readonly until: number
-      /** Set if there are several. `oldest` is that of the oldest unread signal that the driver knows. */
+      /** Set if the receive takes several names. `oldest` is the name of the oldest unread signal that the driver knows. */
       readonly names?: readonly string[]
       readonly oldest?: string | undefined
     })
@@ -66,7 +66,7 @@ export interface Finish {
   readonly type: 'finish'
   readonly status: EndedStatus
   readonly outcome: Uint8Array
-  /** The user's line at which it has thrown. */
+  /** The user's file and line at which the function has thrown. */
   readonly place?: string | undefined
 }
 
@@ -89,14 +89,14 @@ export interface Advance {
   readonly isBusy: boolean
   /** Whether the run should move to its key's usual replica, unless it is busy. */
   readonly isLeaving: boolean
-  /** The records of calls to delete. */
+  /** The names of the stored records of steps' calls that are no longer needed, and are deleted. */
   readonly spentRecords: readonly string[]
   /** The encoded value of `flow.show`, if it is new. */
   readonly shown: Uint8Array | undefined
 }
 
-/** What a driver has last seen. If the row differs, another driver has been at work. */
+/** A driver's fencing token: the row as the driver last saw it. If the row differs, another driver has been at work. */
 export type Fence = Pick<Run, 'id' | 'progress'>
 
-/** What a replica has seen of another's run. If the row differs, that driver may have shown life since. */
+/** The row as a replica saw it when it suspected the driver. If the row differs, the driver may be alive, and keeps the run. */
 export type Assignment = Pick<Run, 'id' | 'progress' | 'wakes'> & { readonly driver: ReplicaId }

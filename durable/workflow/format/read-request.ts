@@ -66,7 +66,7 @@ async function readJsonArguments(kind: Kind, json: string): Promise<unknown[]> {
   )
 }
 
-/** A `bigint` id would silently become that of another row. */
+/** Refuses a number that JavaScript would round. A rounded `bigint` id would silently name another row. */
 function refuseRounded(_name: string, value: unknown): unknown {
   if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value
   throw new InvalidArgument(`the arguments have a number near ${value}, which JavaScript would round: pass it as text`)

@@ -27,10 +27,10 @@ const MAX_PARTS = 200_000
 const INTERNAL = /^_|^(config|options|req|request|client|agent|connection)$/
 const CREDENTIAL = /^_?(api_?key|auth_?token|authorization|authenticator)$/i
 const OF_CLIENT = 'it belongs to a stream, a client or other internals'
-/** Stored formats. What is lacking for these reasons may be data, so its owner cannot leave the run without it. */
+/** Stored reasons for leaving a member out. Such a member may be data, so its object cannot leave the run without it. */
 export const LIKE_CLIENT = 'it has methods and no toJSON, and so may be a client with secrets'
 export const NO_ROOM = 'the result would be too large'
-/** Stored formats too. Most code does not use what is lacking for these reasons, so an error goes in its place. */
+/** More stored reasons. Most code never uses such a member, so its object leaves the run with an error in the member's place. */
 export const UNREAD = {
   stream: 'it is a stream or an emitter',
   promise: 'it is a promise',
@@ -151,7 +151,7 @@ export class Copier {
     this.#add(json)
   }
 
-  /** Notes what the codec would drop: getters, methods, hidden fields, and an error's fields that are no data. */
+  /** Records what the codec would drop: getters, methods, hidden fields, and an error's fields that are not plain data. */
   #addMembers(source: object, copy: object, extras: Extra[]): void {
     const methods: string[] = []
     const isResponse = isResponseStream(source)
@@ -228,7 +228,10 @@ export class Copier {
     return this.#reads > MAX_PARTS
   }
 
-  /** Internals stay only in a field that a call could send whole, as earlier releases have stored those. */
+  /**
+   * Why a value is not stored, or undefined if it is. Internals stay only in a field that a call could send whole,
+   * because earlier releases stored such fields.
+   */
   #whyLeftOut(key: string, value: unknown, holder?: object, isExtra = false): string | undefined {
     if (typeof value === 'function' || typeof value === 'symbol') return `it is a ${typeof value}`
     // A model's JSON names its data, as with the `_id` of Mongoose.
@@ -249,7 +252,7 @@ export class Copier {
     return !isExtra && this.#keepsInternals && isWhole(value) ? undefined : internal
   }
 
-  /** A result can have methods too, so what counts is how the result leads to an object that has some. */
+  /** Why an object counts as a client, or false. Data can have methods too, so the path from the result to the object decides. */
   #whyClient(value: object, key: string, holder: object | undefined): string | false {
     // Its headers and its URL are those of the caller.
     if (hasTag(value, 'Request')) return OF_CLIENT
@@ -350,7 +353,7 @@ export function* partsOf(value: unknown, followsInError: (field: object) => bool
   }
 }
 
-/** The codec sends or refuses anything else as it is. */
+/** Whether a value has parts to walk. The codec sends or refuses any other value as a whole. */
 export function isContainer(value: unknown): value is object {
   if (typeof value !== 'object' || value === null) return false
   return describeUnsupported(value) === undefined && !isLeaf(value)
@@ -372,7 +375,7 @@ export function emptyLike(value: object): object {
   return types.isSet(value) ? new Set() : {}
 }
 
-/** The step has had its effect, so a part that throws loses only itself. */
+/** Returns undefined if `read` throws. The step has had its effect, so one unreadable part must not fail it. */
 function attempt<T>(read: () => T): T | undefined {
   try {
     return read()

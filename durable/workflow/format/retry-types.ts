@@ -17,7 +17,7 @@ export interface RetryRequest extends RetryFlags {
  */
 export type RetryAnswer = boolean | string | { readonly warning: string }
 
-/** Returns null, or for an operator why nothing was done. */
+/** Tells an operator why a retry has done nothing. Returns null if the run goes on. */
 export function refusalIn(answer: RetryAnswer): string | null {
   if (answer === false) return 'nothing has failed: to run an ended one again, use --from or --from-start'
   return typeof answer === 'string' ? answer : null

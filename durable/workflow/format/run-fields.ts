@@ -45,7 +45,7 @@ export async function withArguments(run: Run, path: string, store: Store): Promi
     )
     return args === undefined ? run : { ...run, args: encodeValue(args, 'the arguments') }
   } catch (error) {
-    // It was deleted or has restarted meanwhile, so these fields are not stored.
+    // The run was deleted or has restarted meanwhile, so the store will not take these fields.
     if (error instanceof PageMissing) return run
     throw error
   }

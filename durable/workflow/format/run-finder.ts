@@ -30,12 +30,12 @@ export class RunFinder {
     this.#upkeeps = upkeeps
   }
 
-  /** Those that this replica serves. */
+  /** The workflows that this replica serves. */
   get workflows(): Kind[] {
     return [...this.#upkeeps.keys()].map((name) => kinds.get(name)!)
   }
 
-  /** A store of the user's own may not. The runs' timers then find lost drivers, a little later. */
+  /** Whether the store can run queries. If a custom store cannot, the runs' timers find lost drivers, a little later. */
   get canFind(): boolean {
     return canQuery(this.#store)
   }
@@ -101,7 +101,10 @@ export class RunFinder {
   }
 }
 
-/** Only the built-in fields are used here. So a queue goes on while the workflow's own are computed again. */
+/**
+ * Accepts fields of any version, because only the built-in fields are used. So a queue goes on while the workflow's own
+ * fields are recomputed.
+ */
 function queryOf(kind: Kind, options: EntityQuery): Query {
   return { ...readQuery(kind.name, options), acceptsAnyVersion: true }
 }

@@ -17,40 +17,43 @@ export type Outcome = { readonly value: unknown } | { readonly error: unknown }
 
 export interface OpenNursery {
   readonly id: string
-  /** The scopes whose cancel reaches it, with itself as the last. */
+  /** The scopes whose cancel reaches this nursery, the outermost first. The last is the nursery's own id. */
   readonly scopes: readonly string[]
-  /** No page before this one has a start of its children. */
+  /** The first page of the journal that can have the start of one of this nursery's children. */
   readonly firstPage: number
   readonly atOnce: number
   readonly deadline: number
   readonly isRace: boolean
   /** Set if a child's failure cancels nobody. */
   readonly isSettling?: true
-  /** Set if its block has cancelled the children, and goes on. */
+  /** Set if the nursery's block has called `cancel()`. That cancels the children, but not the block. */
   hasCancelledChildren?: true
-  /** The number of its children. Release 0.5.0 does not count them. */
+  /** The number of children started so far. Read it with `countChildren`. */
   started?: number
-  /** Its children that have not reported their end. */
+  /** The number of children that have not reported their end. */
   open: number
-  /** Why it has cancelled itself. */
+  /** Why the nursery has cancelled its own scope. */
   cause?: 'failure' | 'timeout' | 'winner' | 'body' | undefined
-  /** Set if its deadline has passed while it only waited for its run to go on. It then times out only if its block does more. */
+  /**
+   * Set if the deadline has passed while the block was ready to go on, and only lacked a driver. The nursery then times
+   * out only if the block begins further work.
+   */
   isOverdue?: true
-  /** If it has timed out at the end of its block: the children that are not known to have ended in time. */
+  /** After a timeout at the end of the block: the number of children that are not known to have ended in time. */
   unreported?: number
-  /** Whether a cancel is on its way to the children. */
+  /** Set once `$tell` has been sent to cancel the children, or there were none to cancel. */
   isTold?: true
-  /** Its run's, when it was opened. */
+  /** The run's retry generation when this nursery was opened. */
   readonly generation?: number | undefined
-  /** Set if a retry has opened it again. Its unfinished children then start during the replay. */
+  /** Set if a retry has reopened this nursery. The unfinished children then start again during the replay. */
   readonly isReopened?: true
-  /** The options of that retry for its children. `from` is only for one. */
+  /** The options that the retry passes on to the children. `goesBack` has its `from`, for the child of one start. */
   readonly ignoreCleanUp?: boolean | undefined
   readonly restartChildren?: boolean | undefined
   readonly goesBack?: { readonly start: string; readonly from: string }
 }
 
-/** Says of a step's group: its first step, its size so far, the milliseconds from its first call to its last, and whether it races. */
+/** Describes a group of steps that overlap. `size` counts its steps so far. `spanMs` is the time from the first call to the last. */
 export type GroupMark = readonly [firstId: string, size: number, spanMs: number, isRace?: true]
 
 /** An operation that has begun and is not in the journal yet. */
@@ -61,7 +64,7 @@ export interface Wait {
   until: number
   scopes: readonly string[]
   readonly nursery?: string
-  /** For a next: how many children must have ended. */
+  /** For `next`: how many children must have ended. */
   readonly ended?: number
   /** For a receive with several names. */
   readonly names?: readonly string[] | undefined
@@ -81,7 +84,7 @@ export interface Wait {
   }
 }
 
-/** A step that is running, once it has taken a while. A write at the start of each step would double its cost. */
+/** A running step. It is stored only after a while, because a write at each step's start would double a step's cost. */
 export interface LongStep {
   readonly id: string
   readonly since: number
@@ -92,13 +95,13 @@ export interface LongStep {
 export type Phase =
   /** The row is missing, or has only the signals and the cancel that have come before the start. */
   | { readonly status: 'new' }
-  /** `slot` is the id of its request for a slot. */
+  /** `slot` is the id of the run's request for a slot. */
   | { readonly status: 'queued'; readonly tenant: string; readonly slot: string }
   | {
       readonly status: 'running'
-      /** The replica that runs its function. It is undefined while none can. */
+      /** The replica that runs the workflow's function. Undefined while no replica can. */
       readonly driver: ReplicaId | undefined
-      /** The slot that it holds, if it was queued. */
+      /** The id of the run's slot, if the run came through the queue. */
       readonly slot?: string | undefined
       longStep?: LongStep | undefined
     }
@@ -113,28 +116,28 @@ interface Identity {
   readonly greenroomRun: 1
   /** Random, and empty before the start. It tells a run from an earlier one with the same key, and from its earlier rounds. */
   id: string
-  /** Set once it has used what release 0.5.0 would misread. It becomes the row's version, which that release refuses. */
+  /** Set once the run has used a feature that release 0.5.0 would misread. See {@link versionOf}. */
   version?: typeof RUN_VERSION
   /** The encoded arguments, if the workflow has `fields` and they are small. */
   args?: Uint8Array
-  /** Microseconds since 1970 at its start. */
+  /** When the run was started, in microseconds since 1970. "Ticket" is the stored name for such a time. */
   ticket: number
   user?: string | undefined
   trace?: string | undefined
   parent?: Parent | undefined
-  /** The names that `changes` had removed or renamed by then, if any. */
+  /** The names that `changes` listed as removed or renamed when the run started, if any. */
   oldNames?: readonly string[]
 }
 
 /** What retries have left. */
 interface Retries {
-  /** The id of the last request, which may arrive twice. */
+  /** The id of the last request for a retry, so that a duplicate changes nothing. */
   retryId?: string
-  /** Counts the retries that have touched children or left marks. Cancels from an earlier generation are outdated. */
+  /** Counts the retries that have reopened a nursery or marked journal entries. Children ignore a cancel from an earlier generation. */
   generation?: number
-  /** For a child: how often its parent had undone its start when it began. */
+  /** For a child: how often the parent's retries had undone its start when this run began. */
   undone?: number
-  /** Its `progress` when an operator last retried it while it was stuck. */
+  /** The value of `progress` when an operator last retried the stuck run. */
   confirmedProgress?: number
 }
 
@@ -144,31 +147,31 @@ export interface Successor {
   readonly dueAt: number
 }
 
-/** The starts of its key that have not taken effect yet. */
+/** The starts of the run's key that have not taken effect yet. */
 interface Starts {
   /** Set on a `new` row if a caller without a replica has stored its start as a send. */
   isStarting?: true
   /** The name of the last send with `replace` that such a caller has stored before the run began. */
   replacingSend?: string
   successor?: Successor
-  /** The ticket of the newest replacement or cancel. A replacement that was sent before it is outdated. */
+  /** The time of the newest replacement or cancel, in microseconds since 1970. An older replacement is ignored. */
   decidedAt?: number | undefined
   /** The last `decidedAt` that a send has set. */
   sentAt?: number | undefined
 }
 
-/** Its place in its workflow's queue. */
+/** The run's place in its workflow's queue. `readRun` says what it means if one of these fields is missing. */
 interface Queueing {
-  /** The key of its tenant, once it has been queued. */
+  /** The key of the run's tenant. A run that has been queued always has one. */
   tenant?: string | undefined
   priority?: number
-  /** The `placementCode` of the code that has computed those two. */
+  /** The `placementCode` of the code that has computed `tenant` and `priority`. */
   placedBy?: string | undefined
   /** Replaces `ticket` in the queue. */
   order?: StartOrder | undefined
-  /** Set while its request or slot is with a dispatcher, and not with a queue of release 0.5.0. */
+  /** Set while a dispatcher has the run's slot or request, rather than a queue of release 0.5.0. */
   isDispatched?: boolean
-  /** Whether the rates have counted it. If unset, they have once it has finished a step or started a child. */
+  /** Whether the run has counted against the rate limits. */
   isCounted?: boolean
 }
 
@@ -185,17 +188,17 @@ interface JournalSummary {
     readonly firstPage: number
     readonly firstEntry: number
     readonly signalPages: number[]
-    /** Whether it has begun after a cancel. */
+    /** Whether this round began after a cancel. A further restart then ends the run. */
     readonly isLast: boolean
   }
-  /** The number of signals of each name that it has not received yet. */
+  /** By name, the number of stored signals that the code has not received yet. */
   unread: Map<string, number>
-  /** A hash of the names of its operations, without their repeats. */
+  /** A hash of the names of the finished operations, without repeats. A release on trial replays runs of each shape. */
   shape: number
   lastStep?: string | undefined
-  /** The id of its last operation, if that was a step that failed. Only release 0.5.0 reads it. */
+  /** The id of the last operation, if that was a failed step. Only release 0.5.0 reads this field. */
   failedStep?: string | undefined
-  /** The workflows of its descendants, as far as it knows. */
+  /** The workflows of the run's known descendants, in which an erase looks for them. */
   workflows: string[]
 }
 
@@ -204,12 +207,12 @@ interface Position {
   cancel?: Cancel | undefined
   /** The commits that have ended in a cancel since the last nursery was opened. */
   cancelsThrown?: number
-  /** The user's line at which it has last thrown. In the outcome, release 0.5.0 would show that to users. */
+  /** The user's file and line at which the function last threw. It is kept out of `outcome`, which release 0.5.0 shows to users. */
   place?: string | undefined
   nurseries: OpenNursery[]
-  /** It stays after the run has woken, until a driver ends the operation. */
+  /** The operation that the run waits for. It stays after the run has woken, until a driver ends the operation. */
   wait?: Wait | undefined
-  /** The other steps of its group that have failed and will be tried again. */
+  /** The failed steps of the current group that wait for their next attempt, apart from `wait`. */
   retries?: Wait[]
   /** The encoded value of `flow.show`. */
   shown?: Uint8Array
@@ -217,23 +220,23 @@ interface Position {
 
 /** Fences out old drivers, and finds the next one. */
 interface Supervision {
-  /** Counts the commits of drivers. One whose own count differs has missed something, and cannot commit. */
+  /** Counts the commits of drivers, as a fencing token. A driver with another count has missed a commit, and is refused. */
   progress: number
   /** Counts requests to the driver's replica, so that each changes the row. */
   wakes: number
-  /** When it first began to run, and when it last did or was queued. */
+  /** When the run first became `running`, and when it last became `running` or `queued`. */
   begunAt?: number | undefined
   wokenAt: number
-  /** When its driver is checked, a stuck run is tried again, or the row is deleted. */
+  /** When to check the driver, to try a stuck run again, or to delete the row. */
   checkAt: number
   /** When the row's one timer is due. */
   timerAt: number
   /** Since the last commit of a driver: the drivers that were lost, and those that have stopped as planned. */
   crashes: number
   stops: number
-  /** Set once a suspect of those losses has had its turn at its present driver. */
+  /** Set once the present driver has begun to try this run alone, as a suspected cause of crashes. See suspects.ts. */
   isBeingTried?: true
-  /** The replicas whose code does not fit it. */
+  /** The replicas whose code does not match the journal. "Misfit" is the stored name for such a replay mismatch. */
   misfits: ReplicaId[]
 }
 
@@ -284,7 +287,7 @@ export function asRun(state: unknown): Run {
   )
 }
 
-/** A replica of release 0.5.0 refuses a row whose version is not 0. */
+/** The version to store with a row. Release 0.5.0 refuses any but 0. */
 export function versionOf({ version, isDispatched }: Run): number {
   return isDispatched === true ? RUN_VERSION : (version ?? 0)
 }
@@ -293,7 +296,7 @@ export function isOpen(run: Run): boolean {
   return run.status !== 'new' && !hasEnded(run)
 }
 
-/** Whether a plain start of its key is a duplicate. */
+/** Whether a start without `replace` would be a duplicate. */
 export function isStarted(run: Run): boolean {
   return run.status !== 'new' || run.isStarting === true
 }
@@ -303,19 +306,19 @@ export function isInUse(run: Run): boolean {
   return hasEnded(run) ? run.nurseries.some((nursery) => nursery.open > 0) : run.begunAt !== undefined
 }
 
-/** Deletes an ended run for the next. An erase must still find its children. */
+/** Deletes an ended run, so that its key can start again. `workflows` stays, because an erase must still find the old children. */
 export function clearRun(self: Self<unknown>): void {
   const { decidedAt, sentAt, workflows } = asRun(self.state)
   self.delete()
   Object.assign(asRun(self.state), { decidedAt, sentAt, workflows, isCounted: false })
 }
 
-/** Whether it waits for its start's `delayMs`. */
+/** Whether a run waits for the `delayMs` of its start. */
 export function isDelayed(run: Run): boolean {
   return run.status === 'waiting' && run.begunAt === undefined
 }
 
-/** The replica that runs its function now, if any. */
+/** The replica that drives a run now, if any. */
 export function driverOf(run: Run): ReplicaId | undefined {
   return run.status === 'running' ? run.driver : undefined
 }
@@ -324,7 +327,7 @@ export function isDrivenBy(run: Run, replica: ReplicaId): boolean {
   return isSameReplica(driverOf(run), replica)
 }
 
-/** The id of the slot that it holds or waits for, if any. */
+/** The id of the slot that a run holds or waits for, if any. */
 export function slotOf(run: Run): string | undefined {
   return run.status === 'queued' || run.status === 'running' ? run.slot : undefined
 }

@@ -8,16 +8,16 @@ export type QueuedRun = Extract<Run, { status: 'queued' }>
 
 export interface SlotRequest {
   readonly key: string
-  /** Names this one request, and then its slot. A run never gets an id back. */
+  /** Names this request, and later the granted slot. An id is never reused. */
   readonly id: string
   readonly tenant: string
   readonly priority: number
   readonly ticket: number
   /** The ticket of its caller's previous start, which may still be on its way. */
   readonly after: number | undefined
-  /** Whether it counts against the rates. */
+  /** Whether the run's next step counts against the rate limits. */
   readonly needsToken: boolean
-  /** The peer ids of the replicas whose code does not fit it. */
+  /** The peer ids of the replicas whose code does not match the run's journal. */
   readonly misfits: readonly string[]
 }
 
@@ -33,7 +33,7 @@ export function requestOf(key: string, run: QueuedRun): SlotRequest {
     priority,
     ticket: enqueuedAtMicros,
     after: run.begunAt === undefined ? run.order?.[1] : undefined,
-    // A cancelled run mostly ends without a further step. Otherwise it asks again.
+    // A cancelled run usually ends without another step. If it needs a token after all, it queues again.
     needsToken: run.cancel === undefined ? needsToken(run) : isCountReset,
     misfits: run.misfits.map(({ peerId }) => peerId),
   }
@@ -53,7 +53,10 @@ export function compareRanks(a: Rank, b: Rank): number {
   return b.priority - a.priority || a.ticket - b.ticket || compareText(a.key, b.key)
 }
 
-/** The field `group`. For priority 0 it is the tenant, as in release 0.5.0. The others sort just before and after that. */
+/**
+ * A queued run's index field `group`. For priority 0 that is the tenant's key, as in release 0.5.0. Higher priorities
+ * sort just before the key, and lower ones just after.
+ */
 export function groupOfQueued(run: QueuedRun): string {
   const { priority } = readRun(run)
   if (priority === 0) return run.tenant

@@ -38,7 +38,7 @@ export function encodeOutcome(outcome: Outcome, encode: (stored: Stored) => Uint
   throw failure
 }
 
-/** Puts the extras back on the decoded objects. No new one is enumerable, so a log, a spread or a call never meets one. */
+/** Puts the extras back on the decoded objects. The added properties are not enumerable, so a log, a spread or a call never reads them. */
 export function restoreExtras(extras: readonly Extra[], step: string, outcome: unknown): void {
   const oldClients = findOldClients(extras)
   for (const [kind, owners, keys, value] of extras) {
@@ -149,7 +149,7 @@ function tooLarge(extra: Extra): Extra {
   return isLacking(kind) ? extra : ['lack', owners, kind === 'conversion' ? [] : keys, NO_ROOM]
 }
 
-/** Names what is lacking once for all objects of a class. */
+/** Merges the extras of objects that lack the same members, so that a class's names are stored once. */
 function merge(extras: Extra[]): Extra[] {
   const groups = Map.groupBy(extras, ([kind, , keys, why], at) => (isLacking(kind) ? JSON.stringify([keys, why]) : at))
   return [...groups.values()].map(

@@ -5,7 +5,7 @@ import { startRealTimer } from '../../../node/scopes/clock.ts'
 import type { Run } from './run.ts'
 
 /**
- * A run that has lost this many replicas without progress is tried alone, and after the second number it is stuck.
+ * A run that has lost this many replicas without progress is tried alone, and at STUCK_AFTER_CRASHES it is stuck.
  * @limit Internal, with STUCK_AFTER_CRASHES
  */
 // A single loss is usually the machine's, and its runs must go on together.
@@ -18,7 +18,7 @@ export function isSuspect({ crashes }: Run): boolean {
   return crashes >= SUSPECT_AFTER_CRASHES
 }
 
-/** The line of one replica's suspects. */
+/** Lets the suspected runs of one replica go on one at a time. */
 export class Suspects {
   readonly #turn = new Semaphore(1, Infinity, Error)
 

@@ -14,10 +14,10 @@ export interface TreeRow {
   readonly name: string
   /** Names the row among those of its run, if it can have values. */
   readonly id?: string | undefined
-  /** Which of its run's operations with this name it is, from 1, if there are several. */
+  /** Numbers the operations of one name in a run, from 1. Unset if the name occurs once. */
   readonly occurrence?: number | undefined
   readonly status?: RunStatus | undefined
-  /** When it began, in milliseconds since 1970, and how long it took or has taken so far. */
+  /** When the run or operation began, in milliseconds since 1970, and how long it took or has taken so far. */
   readonly at?: number | undefined
   readonly ms?: number | undefined
   /** When its wait ends. */

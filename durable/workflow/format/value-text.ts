@@ -8,13 +8,16 @@ import type { RunValue } from './tree-rows.ts'
 const MAX_DEPTH = 20
 const LINE_LENGTH = 100
 const HIDDEN = '[hidden]'
-/** For a name's letters alone. Most words count only at its end, so that `inputTokens` and `tokenCount` stay readable. */
+/**
+ * Matches the name of a secret, without its digits and punctuation. Most words count only at the end, so that
+ * `inputTokens` and `tokenCount` stay readable.
+ */
 const SECRET_NAME =
   /password|^(?:pass|pin|otp|auth)$|(?:passwd|pwd|passphrase|secrets?|token|jwt|(?:api|access|private|secret|signing|encryption)keys?|authorization|cookies?|credentials?|cardnumber|cv[cv])$/i
 /** Each matches a secret within a text, after the part that stays. */
 const URL_PASSWORD = /(:\/\/[^\s/:@]{0,256}:)[^\s/]{1,512}(?=@)/g
 const BEARER_TOKEN = /(\bBearer )[\w.~+/=-]{8,}/g
-/** The same, if the part that stays is a secret's name. */
+/** Each matches a name and its value. The value is hidden if the name is that of a secret. */
 const PARAMETER = /((?<![\w.-])[\w.-]{1,64}=)[^?&;\s"']+/g
 const JSON_FIELD = /("[\w.-]{1,64}" ?: ?")(?:[^"\\]|\\.){1,8192}/g
 
@@ -41,7 +44,7 @@ export function valueText(value: unknown, options: TextOptions): Pick<RunValue, 
 /** Copies the beginning of a value without its secrets. Shared references could make the whole copy huge. */
 class Redactor {
   isCut = false
-  /** Characters. Each part counts as at least one. */
+  /** The characters that may still be copied. Each part takes at least one. */
   #room: number
   readonly #ancestors = new Set<object>()
 

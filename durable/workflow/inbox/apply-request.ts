@@ -9,7 +9,10 @@ import type { InboxRequest } from '../format/read-request.ts'
 
 const POSTPONED_MS = 1_000
 
-/** It is async so that it is the first change of its commit. The store checks only that one's timer. */
+/**
+ * Applies one request. The function is async so that it is the first change of its commit, because the store checks
+ * only the first change's timer.
+ */
 export async function applyRequest(row: RunRow, request: InboxRequest, stored: StartOrder): Promise<void> {
   // A start without a transaction has its caller's order. A test's clock is not the database's.
   const ofCaller = request.type === 'start' ? request.origin?.order : undefined
@@ -24,7 +27,7 @@ export async function applyRequest(row: RunRow, request: InboxRequest, stored: S
   passUnlessQueued(row, order)
 }
 
-/** A signal counts from its call, also if no replica was up to apply it. */
+/** The time at which a request counts against deadlines: when it was made, even if no replica was up to apply it. */
 export function timeOfRequest({ now }: RunRow, [ticket]: StartOrder): number {
   return isClockFaked() ? now : Math.min(now, ticket / 1_000)
 }
@@ -37,14 +40,14 @@ export function postponeTimer(row: RunRow): void {
 
 function start(row: RunRow, { args, mode }: Extract<SqlRequest, { type: 'start' }>, origin: Origin): void {
   clearRefused(row)
-  // A start that was stored before it is on its way.
+  // An earlier start is stored as a send, so this start is a duplicate.
   if (row.run.isStarting === true && mode?.replace !== true) return passUnlessQueued(row, origin.order)
-  // Calls wait for committed requests, so only a send can have overtaken it.
+  // Only a send can have overtaken this request, because calls wait for committed requests.
   if (mode?.replace === true) row.run.decidedAt = row.run.sentAt
   begin(row, args, origin, mode)
 }
 
-/** A refused start must not make the corrected one a duplicate. */
+/** Deletes a run whose start was refused, so that the corrected start is no duplicate. */
 function clearRefused(row: RunRow): void {
   const { status, begunAt, workflows } = row.run
   if (status !== 'failed' || begunAt !== undefined) return

@@ -32,7 +32,7 @@ export interface DeliveryOptions {
 
 export class Deliveries {
   readonly #options: DeliveryOptions
-  /** The last of each path. */
+  /** The latest delivery to each run, by path. The run's next delivery waits for it. */
   readonly #running = new Map<string, Promise<void>>()
 
   constructor(options: DeliveryOptions) {
@@ -60,7 +60,7 @@ export class Deliveries {
     }
   }
 
-  /** A request that its run refuses would hold up those behind it, such as a cancel. */
+  /** Drops a request that its run refuses, because it would block later requests, such as a cancel. */
   async #applyOrDrop(ref: RunRef, delivery: Delivery): Promise<void> {
     try {
       await this.#apply(ref, delivery)

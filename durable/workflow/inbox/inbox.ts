@@ -15,7 +15,11 @@ import { ticketOf } from '../format/read-request.ts'
 
 /** How often a replica looks for requests, with one query for all workflows. @limit Internal */
 const INBOX_POLL_MS = 250
-/** A poll that takes the server this long has passed many dead or uncommitted rows. It is repeated after a second for each millisecond, or at news. @limit Internal, with MAX_SLOW_POLL_PAUSE_MS */
+/**
+ * A poll that takes the server this long has scanned many dead or uncommitted rows. Polls then pause for a second for
+ * each millisecond, or until a new request comes.
+ * @limit Internal, with MAX_SLOW_POLL_PAUSE_MS
+ */
 const SLOW_POLL_MS = 3
 const MAX_SLOW_POLL_PAUSE_MS = 30_000
 /** A request that a replica has seen for so long is no longer left to its key's owner, which may be frozen or too old. @limit Internal */
@@ -49,13 +53,13 @@ export class Inbox {
   readonly #deliveries: Deliveries
   readonly #lookUps: Batcher<string, string | undefined>
   readonly #log: RetryLog
-  /** By workflow, so that one's backlog delays no other. */
+  /** The tasks that apply requests. Each workflow has its own, so that its backlog delays no other. */
   readonly #drains = new Map<string, BackgroundTask>()
   /** By workflow and id, the requests of the last page. */
   readonly #seen = new Map<string, ReadonlyMap<string, Seen>>()
-  /** By workflow, for those that this replica does not serve. */
+  /** The oldest request of each workflow that this replica does not serve. */
   #heads = new Map<string, Head>()
-  /** By `performance.now()`. Until then, a poll first asks whether there are news. */
+  /** Until this time, by `performance.now()`, a poll runs only if a cheaper query suggests new requests. */
   #quietUntil = 0
 
   constructor(options: InboxOptions) {
@@ -103,7 +107,7 @@ export class Inbox {
 
   async #poll(): Promise<number> {
     const { stored } = this.#options
-    if (performance.now() < this.#quietUntil && !(await stored.mayHaveNews([...this.#drains.keys()])))
+    if (performance.now() < this.#quietUntil && !(await stored.mayHaveNewRequests([...this.#drains.keys()])))
       return INBOX_POLL_MS
     this.#quietUntil = 0
     const { heads, ms } = await stored.heads()
@@ -126,13 +130,14 @@ export class Inbox {
     return head
   }
 
-  /** Takes pages for as long as that gets anywhere. The next poll finds the rest. */
+  /** Applies pages of requests until one makes no progress. The next poll finds the rest. */
   async #drain(workflow: string): Promise<void> {
     const { owners, scope } = this.#options
     while (owners.isActive(workflow)) {
       const runs = await this.#nextRuns(workflow)
       const delivering = Promise.all(runs.map(([path, deliveries]) => this.#tryDelivering(path, deliveries)))
-      // A slow schema or a busy run goes on meanwhile.
+      // A slow check of arguments, or a busy run, must not hold up the next page. Its delivery goes on in the
+      // background.
       const outcomes = await waitAtMost(INBOX_POLL_MS, delivering, { scopes: [scope] })
       if (outcomes?.includes(true) === false) return
     }

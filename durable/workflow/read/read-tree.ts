@@ -163,7 +163,7 @@ class TreeReader {
     return { ...row, status: 'failed', error: this.#describeError(entry.error, place) }
   }
 
-  /** The operation that has begun, if the row tells of one. A wait for children shows as their nursery. */
+  /** The unfinished operation that the run's row names, if any. A wait for children shows as their nursery. */
   #currentRows(depth: number, run: Run, history: History): TreeRow[] {
     const { wait } = run
     const { now } = this.#options
@@ -215,7 +215,10 @@ class TreeReader {
   }
 }
 
-/** It stands for the failure that the retry has removed. The commands of older releases would refuse a new type of row. */
+/**
+ * The row of a retry, in place of the failure that it has removed. The type is `omitted`, because older commands would
+ * refuse a new type.
+ */
 function rowOfRetry(depth: number, { at, flags = '' }: RetryEntry): TreeRow {
   return { depth, type: 'omitted', name: `retried${flags}`, at }
 }

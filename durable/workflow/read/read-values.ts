@@ -14,7 +14,7 @@ const MAX_SHOWN_VALUES = 500_000
 
 interface Found extends Pick<RunValue, 'id' | 'label'> {
   readonly value: unknown
-  /** That of its step or signal. */
+  /** The name of the step or signal that has given the value. */
   readonly name?: string
 }
 

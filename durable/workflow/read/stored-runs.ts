@@ -73,7 +73,7 @@ export class StoredRuns {
       const indexed = version === undefined ? 0 : (await this.#store.countByFields!(this.#query(version, search))).count
       const others = read.get(status) ?? 0
       const starts = status === 'queued' ? (await this.starts()).size : 0
-      // A scan has also met the rows of the index.
+      // Without a list of stale rows, the scan has counted the indexed rows too.
       counts[status] = starts + (stale === undefined ? Math.max(indexed, others) : indexed + others)
     }
     return { counts, isPartial: this.isPartial }
@@ -153,7 +153,7 @@ export class StoredRuns {
     }
   }
 
-  /** Yields the stale rows, or all if it is not known which those are. */
+  /** Yields the stale rows. Without their list, it scans all rows of the workflow. */
   async *#unindexed(stale: readonly string[] | undefined, maxScanned = MAX_SCANNED): AsyncGenerator<StoredRow> {
     if (stale !== undefined) return yield* loadRows(this.#store, stale)
     let scanned = 0

@@ -42,7 +42,7 @@ export async function checkChildren(
 }
 
 interface Child {
-  /** As `from` takes it in the topmost run. */
+  /** The child's path from the topmost run, as the option `from` takes it. */
   readonly name: string
   readonly parent: RunView
   readonly start: StartOperation

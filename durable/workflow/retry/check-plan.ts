@@ -25,7 +25,7 @@ import type { Trace } from './trace.ts'
 
 const MAX_CAUSES = 10
 
-/** A killed run has ended before its children, and needs its journal until the kill has reached them. */
+/** Checks that a kill has reached all children. A killed run ends first, and needs its journal to find them. */
 export async function checkKillIsOver({ run, kind, self, host }: RunView, draft: Draft): Promise<Verdict> {
   if (run.nurseries.length === 0) return undefined
   const unreported = draft.operations.filter(({ id, workflow }) => workflow !== undefined && !draft.hasReport(id))
@@ -108,7 +108,7 @@ async function explainFailure(row: RunView, draft: Draft, before: Trace, trace: 
       : await findDependents(row, draft, before, since)
   const hasRun = `it has run ${listOperations(after)} after a failure`
   if (shiftedStep !== undefined) return unsafe(`${hasRun}, and ${describeShift(shiftedStep)}`)
-  // `ignoreCleanUp` is no leave to repeat the finished steps that share the failed step's name.
+  // `ignoreCleanUp` must not repeat finished steps that share the failed step's name.
   const hasNamesake = work.some(({ id }) => baseNameOf(id) === baseNameOf(failed.id))
   if (work.length > 0 && (areShielded(work) || (thrown !== undefined && !hasNamesake))) return cleanedUp(work)
   return unsafe(`${hasRun}, and ${stillThrows}. If that is a bug, deploy the fix first. Otherwise ${GO_BACK}`)

@@ -18,15 +18,16 @@ export interface RunView extends Pick<RunRow, 'kind' | 'definition' | 'host' | '
   readonly self: { readonly key: string }
 }
 
-interface Line<Stored extends Entry = Entry> {
+/** An entry of the journal, with the page that stores it. */
+interface DraftEntry<Stored extends Entry = Entry> {
   readonly page: number
   entry: Stored
-  /** Undefined once it is removed. */
+  /** Undefined once the entry is removed. */
   bytes: Uint8Array | undefined
 }
 
 export class Draft {
-  /** Set if it has marks that release 0.5.0 would misread. */
+  /** Set if an entry was marked as retried or undone, which release 0.5.0 would misread. */
   hasMarks = false
   /** Set if a kill may have interrupted a step, which then has no entry. */
   hasInterruptedStep = false
@@ -34,11 +35,11 @@ export class Draft {
   readonly repeated = new Map<string, OperationEntry>()
   readonly #args: readonly unknown[] | undefined
   readonly #row: RunView
-  readonly #lines: Line[] = []
+  readonly #items: DraftEntry[] = []
   /** By id, in the order of their ends. */
-  readonly #operations = new Map<string, Line<OperationEntry>>()
-  /** By the ids of their starts. */
-  readonly #children = new Map<string, Line<ChildEntry>>()
+  readonly #operations = new Map<string, DraftEntry<OperationEntry>>()
+  /** The ends of children, by the ids of their starts. */
+  readonly #children = new Map<string, DraftEntry<ChildEntry>>()
   readonly #changedPages = new Set<number>()
 
   private constructor(row: RunView, args: readonly unknown[] | undefined) {
@@ -90,13 +91,13 @@ export class Draft {
   /** Removes an operation so that it is done anew: a step or child gets new keys, and a receive takes another signal. */
   undo(entry: OperationEntry): void {
     const { type, id } = entry
-    const line = this.#operations.get(id)
+    const item = this.#operations.get(id)
     this.remove(id)
     this.repeated.delete(id)
     if (type === 'nursery') this.remove(joinId(id))
-    if (type === 'step' || type === 'start') this.#write(line, { type: 'undone', id })
+    if (type === 'step' || type === 'start') this.#write(item, { type: 'undone', id })
     if (type === 'receive' && !('error' in entry))
-      this.#write(line, { type: 'undone', id, signal: entry.signal ?? baseNameOf(id) })
+      this.#write(item, { type: 'undone', id, signal: entry.signal ?? baseNameOf(id) })
   }
 
   markRetried(entry: OperationEntry): void {
@@ -113,7 +114,7 @@ export class Draft {
   async read(failures: readonly OperationEntry[] = [], clock: Partial<RetryEntry> = {}): Promise<Journal> {
     const { run, host, path } = this.#row
     const { firstPage = 0, firstEntry = 0 } = run.round ?? {}
-    const tail = bytesOf(this.#lines)
+    const tail = bytesOf(this.#items)
     const journal = new Journal(host.loadTimer, path)
     await journal.catchUp({ ...run, pages: firstPage, entries: firstEntry + tail.length, tail })
     for (const { id } of failures) journal.operations.set(id, { ...journal.operations.get(id)!, isRetried: true })
@@ -130,38 +131,38 @@ export class Draft {
   /** Writes the pages that have changed. */
   save(row: RunRow): void {
     const { run, self } = row
-    const oldArguments = this.#args && this.#lines.find(({ entry }) => entry.type === 'args')
+    const oldArguments = this.#args && this.#items.find(({ entry }) => entry.type === 'args')
     this.#write(oldArguments, undefined)
-    for (const [page, lines] of Map.groupBy(this.#lines, (line) => line.page)) {
-      if (page === run.pages) run.tail = bytesOf(lines)
-      else if (this.#changedPages.has(page)) Transaction.setPage(self, page, bytesOf(lines))
+    for (const [page, items] of Map.groupBy(this.#items, (item) => item.page)) {
+      if (page === run.pages) run.tail = bytesOf(items)
+      else if (this.#changedPages.has(page)) Transaction.setPage(self, page, bytesOf(items))
     }
-    const kept = bytesOf(this.#lines)
+    const kept = bytesOf(this.#items)
     run.entries = (run.round?.firstEntry ?? 0) + kept.length
     run.bytes = kept.reduce((sum, { length }) => sum + length, 0)
     if (this.#args !== undefined) row.storeArguments(this.#args)
   }
 
-  #add(line: Line): void {
-    const { entry } = line
-    this.#lines.push(line)
-    if (entry.type === 'child') this.#children.set(startId(entry.nursery, entry.child), line as Line<ChildEntry>)
-    if ('ms' in entry) this.#operations.set(entry.id, line as Line<OperationEntry>)
+  #add(item: DraftEntry): void {
+    const { entry } = item
+    this.#items.push(item)
+    if (entry.type === 'child') this.#children.set(startId(entry.nursery, entry.child), item as DraftEntry<ChildEntry>)
+    if ('ms' in entry) this.#operations.set(entry.id, item as DraftEntry<OperationEntry>)
     if (entry.type !== 'retry' || entry.id === '') return
     this.remove(entry.id)
     this.repeated.delete(entry.id)
-    this.#write(line, undefined)
+    this.#write(item, undefined)
   }
 
-  #write(line: Line | undefined, entry: Entry | undefined): void {
-    if (line === undefined) return
-    line.entry = entry ?? line.entry
-    line.bytes = entry && encodeValue(entry, 'an entry of the journal')
-    this.#changedPages.add(line.page)
+  #write(item: DraftEntry | undefined, entry: Entry | undefined): void {
+    if (item === undefined) return
+    item.entry = entry ?? item.entry
+    item.bytes = entry && encodeValue(entry, 'an entry of the journal')
+    this.#changedPages.add(item.page)
     this.hasMarks ||= entry !== undefined
   }
 }
 
-function bytesOf(lines: readonly Line[]): Uint8Array[] {
-  return lines.map(({ bytes }) => bytes).filter((bytes) => bytes !== undefined)
+function bytesOf(items: readonly DraftEntry[]): Uint8Array[] {
+  return items.map(({ bytes }) => bytes).filter((bytes) => bytes !== undefined)
 }

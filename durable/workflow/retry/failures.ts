@@ -5,7 +5,10 @@ import type { OperationEntry } from '../format/journal.ts'
 import type { Draft, RunView } from './draft.ts'
 import { Trace } from './trace.ts'
 
-/** Whether the code has done something with an operation. The others only record how a failure or a cancel has spread. */
+/**
+ * Whether an entry is work that the code has asked for. Joins, cancels and cancelled operations only record how a
+ * failure or a cancel has spread.
+ */
 export function isWork({ type, error }: OperationEntry): boolean {
   return type !== 'join' && type !== 'cancel' && !(error instanceof Cancelled)
 }
@@ -31,10 +34,10 @@ export async function takeBackFailures(row: RunView, draft: Draft, trace: Trace)
     !failures.has(entry) && groups.has(entry.group?.[0] ?? entry.id)
   const hasBranches = earlier.length > 0 || groups.size > 1 || draft.operations.some(isKeptBeside)
   for (const entry of draft.operations) {
-    // Work that the code does not reach has been removed from it.
+    // Work that the replay has not reached was removed from the code, and stays in the journal.
     const isLater = trace.calls.has(entry.id) ? trace.askedAt(entry.id) > failedAt : !isWork(entry)
     if (!failures.has(entry) && !isLater) continue
-    // Its branch must go on at the same point of each replay, or steps of one name would swap their results.
+    // The step's branch must go on at the same point of each replay, or steps of one name would swap their results.
     if (!isLater && hasBranches && entry.type === 'step') draft.markRetried(entry)
     else draft.remove(entry.id)
   }
@@ -83,7 +86,7 @@ async function earlierFailures(
   for (let middle = 0; low < high; middle = Math.floor((low + high) / 2)) {
     const { work, shiftedStep } = await findDependents(row, draft, trace, candidates.slice(middle))
     if (work.length === 0 && shiftedStep === undefined) high = middle
-    // The last failure may be in the clean-up of one that stays. No other step may run again beside that clean-up.
+    // The last failure may be in the clean-up of a failure that stays. No step may run again beside that clean-up.
     else if (last.size > 0) return []
     else low = middle + 1
   }

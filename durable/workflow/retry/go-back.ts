@@ -12,7 +12,7 @@ const UNNAMED = new Set<OperationEntry['type']>(['join', 'next', 'cancel'])
 export interface Target {
   /** All operations of a name, or one. */
   readonly named: readonly OperationEntry[]
-  /** Set if it names an operation of a child. `named` is then that child's start. */
+  /** The rest of `from`, if that names an operation inside a child. `named` is then the child's start. */
   readonly inChild?: string
 }
 
@@ -29,7 +29,10 @@ export function findTarget(draft: Draft, from: string, { formerNames }: Definiti
   return blocked(`it has no operation '${from}': ${listed === '' ? 'leave that out' : `use one of ${listed}`}`)
 }
 
-/** If only failures are named, they are left to the rest of the retry, and so keep their idempotency keys. */
+/**
+ * Undoes the target and all later operations. If the target has only failures, `takeBackFailures` removes them instead,
+ * so they keep their idempotency keys.
+ */
 export function goBack(draft: Draft, trace: Trace, { named, inChild }: Target): void {
   const redoesWork = !named.every((entry) => 'error' in entry)
   const cutAt = named.reduce((first, entry) => Math.min(first, usedAt(entry, draft, trace)), Infinity)

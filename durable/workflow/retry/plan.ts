@@ -31,9 +31,9 @@ export interface Plan {
   readonly type: 'plan'
   readonly draft: Draft
   readonly nurseries: OpenNursery[]
-  /** Those of the unfinished children that go on, in the order of the code. */
+  /** The starts of the unfinished children that go on, in the order of the code. */
   readonly starts: readonly StartOperation[]
-  /** Set if it is a clean-up that has failed. The run then stays cancelled, if it was. */
+  /** Set if the failure was in a clean-up. A cancelled run then stays cancelled. */
   readonly finishesCleanUp: boolean
   /** What the plan must assume. Each is the rest of a sentence that begins with the run. */
   readonly warnings: readonly string[]
@@ -103,7 +103,7 @@ export async function applyPlan(
   run.failedStep = undefined
   run.isCounted = false
   run.progress += 1
-  // The replay shows it again, up to where the run is now.
+  // The replay calls `flow.show` again, up to where the run is now.
   delete run.shown
   if (!finishesCleanUp) takeBackCancel(row)
   row.wake()
@@ -201,7 +201,10 @@ function refuseIfTimeout(error: unknown): RetryRefusal {
   throw error
 }
 
-/** A step may have passed `flow.now()` to an entity. With another time, that call would commit again. */
+/**
+ * Decides whether `flow.now()` moves to the retry's time. It stays if a repeated step may have passed it to an entity,
+ * because that call would commit again with another time.
+ */
 function clockAfter({ now }: RunView, draft: Draft, starts: Plan['starts']): Partial<RetryEntry> {
   const hasSentNoTime = draft.repeated
     .values()

@@ -9,7 +9,7 @@ import type { OperationEntry } from '../format/journal.ts'
 
 const LISTED_NAMES = 20
 
-/** It names no operation, because only the operator knows what a step has undone. */
+/** The usual cure. It names no operation, because only the operator knows what a step has undone. */
 export const GO_BACK =
   'give --from the first operation whose work is undone or wrong, or use --from-start. Both repeat finished steps with new idempotency keys'
 

@@ -27,7 +27,7 @@ export async function retry(row: RunRow, request: RetryRequest): Promise<RetryAn
   return answer
 }
 
-/** Starts a child for a parent that was retried. It goes on if it can. */
+/** Resumes the child of a retried parent if possible, and otherwise starts it anew. */
 export async function retryChild(
   row: RunRow,
   args: readonly unknown[],
@@ -37,12 +37,12 @@ export async function retryChild(
   const { run } = row
   const { parent } = origin
   const isOwn = run.parent?.id === parent.id
-  // Only a cancel that has overtaken this message can have brought its generation.
+  // If the row has this message's generation already, a cancel has overtaken the message.
   const isCancelled = isOwn && run.parent?.generation === parent.generation
   if (isOwn && hasEnded(run)) {
     if (isCancelled) return report(row, parent, 'cancelled', run.outcome)
     const mayGoOn = run.begunAt !== undefined && undone === (run.undone ?? 0)
-    // A parent that was killed has missed its report.
+    // A parent that was killed has missed the child's result.
     if (mayGoOn && run.status === 'done' && options.from === undefined) return report(row, parent, 'done', run.outcome)
     if (mayGoOn) return await resumeChild(row, args, parent, options)
     row.delete()

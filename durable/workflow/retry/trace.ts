@@ -19,7 +19,7 @@ const RETRY_REPLAY_MS = 20_000
 /** The message is the reason for refusing the retry. */
 export class ReplayTimeout extends Error {}
 
-/** The times count events. */
+/** One operation of a replay. `askedAt` and `answeredAt` are logical times, which count calls and answers. */
 interface Call {
   readonly operation: Operation
   readonly askedAt: number
@@ -28,7 +28,7 @@ interface Call {
   /** What `flow.now()` has returned since that answer, if the code has read it. */
   readonly timeRead: number | undefined
   answeredAt: number
-  /** The very errors that the code has got from it. */
+  /** The error objects that the code has got from the operation, for comparison by identity. */
   errors: unknown[]
 }
 
@@ -101,7 +101,8 @@ export class Trace implements Effects, Observer {
       answeredAt: Infinity,
       errors: [],
     })
-    // A retried step keeps its number. One that a cancel has refused does not name its group.
+    // Two sorts of step are left out: a retried step keeps its number, and a step that a cancel has refused stores no
+    // group.
     if (
       type === 'step' &&
       !(entry?.error instanceof Cancelled && entry.group === undefined) &&
@@ -110,19 +111,19 @@ export class Trace implements Effects, Observer {
       this.#wave.push({ name: baseNameOf(id), size: entry && (entry.group?.[1] ?? 1) })
   }
 
-  recordAnswered(operation: Operation, ending: OperationResult): void {
-    this.#isFrozen ||= ending.id === undefined && 'error' in ending && operation.id !== firstTryOf(operation.id)
+  recordAnswered(operation: Operation, result: OperationResult): void {
+    this.#isFrozen ||= result.id === undefined && 'error' in result && operation.id !== firstTryOf(operation.id)
     if (this.#isFrozen) return
     const call = this.calls.get(operation.id)!
-    const sources = operation.type === 'join' ? this.#journal.childrenOf(operation.nursery) : [ending]
+    const sources = operation.type === 'join' ? this.#journal.childrenOf(operation.nursery) : [result]
     call.answeredAt = ++this.#time
     this.#timeRead = undefined
-    this.#lastAnswered = ending.group?.[0] ?? operation.id
+    this.#lastAnswered = result.group?.[0] ?? operation.id
     if (operation.type === 'join') this.#blockFailure = undefined
     call.errors = sources.filter((source) => 'error' in source).map(({ error }) => error)
     this.#checkWave()
     this.#wave = []
-    this.#followsGroup = ending.group !== undefined
+    this.#followsGroup = result.group !== undefined
   }
 
   recordTimeRead(time: number): void {
@@ -169,7 +170,10 @@ export class Trace implements Effects, Observer {
 
   warn(): void {}
 
-  /** A branch that had thrown between two steps now calls its next one, and may take the number of another branch's. */
+  /**
+   * Sets `shiftedStep` if a wave has grown. A branch that had thrown between two steps now calls its next step, which
+   * may take the number of another branch's step.
+   */
   #checkWave(): void {
     const wave = this.#wave
     const stored = wave.filter(({ size }) => size !== undefined)

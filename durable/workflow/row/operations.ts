@@ -43,13 +43,13 @@ import type { RunRow } from './run-row.ts'
 const MAX_JOURNAL_ENTRIES = 250_000
 const MAX_JOURNAL_BYTES = 256 * 1024 * 1024
 const CLEAN_UP_ROOM = 1.1
-/** An operation is refused up to here. A run that goes on catching that becomes stuck. */
+/** Up to this share of the limits, a refused operation is recorded and throws. A run that keeps catching that error then becomes stuck. */
 const REFUSAL_ROOM = 1.2
 /** The retries of a group whose errors the row keeps. */
 const KEPT_RETRY_ERRORS = 20
 
 /**
- * A run that has caught this many cancels pauses after every few more, for up to the last number.
+ * A run that has caught this many cancels pauses after every few more, for up to MAX_CANCEL_PAUSE_MS.
  * @limit Internal, with CANCELS_BETWEEN_PAUSES MAX_CANCEL_PAUSE_MS
  */
 const MAX_CAUGHT_CANCELS = 100
@@ -62,7 +62,7 @@ export function drivenRun({ run, host }: RunRow, { id, progress }: Fence): Runni
   return run.id === id && run.progress === progress ? run : undefined
 }
 
-/** Applies a driver's operations. Returns false if it is fenced out. */
+/** Applies a driver's operations. Returns false if the driver is fenced out. */
 export function advance(row: RunRow, fence: Fence, given: Advance): boolean {
   const { operations, isBusy, isLeaving, spentRecords, shown } = given
   const run = drivenRun(row, fence)
@@ -81,7 +81,7 @@ export function advance(row: RunRow, fence: Fence, given: Advance): boolean {
   return true
 }
 
-/** Puts a run back into the queue before a step, which lacks a slot or a token, or is paused. Returns false if it is fenced out. */
+/** Queues a run again, because its next step lacks a slot or a token, or is paused. Returns false if the driver is fenced out. */
 export function requeue(row: RunRow, fence: Fence): boolean {
   const run = drivenRun(row, fence)
   if (run === undefined) return false
@@ -129,7 +129,7 @@ function refusalOf(run: Run, { scopes }: Operation, workflow: string): Error | u
   return fullJournal(run, roomIn(scopes))
 }
 
-/** The share of the journal's limits that an operation may use. Only one in a shield lacks the run's scope. */
+/** The share of the journal's limits that an operation may use. A shielded operation, which lacks the run's scope, gets more. */
 function roomIn(scopes: readonly string[]): number {
   return scopes[0] === RUN_SCOPE ? 1 : CLEAN_UP_ROOM
 }
@@ -217,7 +217,7 @@ function awaitRetry(row: RunRow, operation: StepOperation): void {
   beginWait(row, operation, row.now)
 }
 
-/** The retries of the other steps in an operation's group. Any other wait has left the code. */
+/** The pending retries of the other steps in an operation's group. Any other stored wait was removed from the code, and is dropped. */
 function otherRetries(run: Run, operation: Operation): Wait[] {
   if (operation.type !== 'step' || operation.isInGroup !== true) return []
   return waitsOf(run).filter(({ type, id }) => type === 'step' && id !== operation.id)
@@ -246,7 +246,7 @@ function receive(row: RunRow, operation: Extract<Operation, { type: 'receive' }>
   if (beginWait(row, operation, Math.min(until, row.now + Math.ceil(timeoutMs))) === 'waiting') return
   const wait = row.run.wait!
   const names = awaitedNames(wait)
-  // The driver knows of no unread signal, so the names are in the order in which their first ones have come.
+  // Without `oldest`, the driver knew no unread signal of these names. So `unread` has them in the order of arrival.
   const name = oldest ?? unread.keys().find((one) => names.includes(one))
   if (name === undefined || wait.hasTimedOut === true) {
     const ms = until === Infinity ? timeoutMs : Math.max(0, wait.until - wait.since)

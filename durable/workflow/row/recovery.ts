@@ -1,16 +1,16 @@
-// Finds another driver for a run whose own is gone, silent, stopping, or has code that does not fit.
+// Replaces a run's driver that is gone, silent or stopping, or whose code does not match the journal.
 import { DRIVER_SILENCE_MS } from '../../routing/liveness.ts'
 import { isSameReplica, type ReplicaId } from '../../routing/replica-id.ts'
 import { waitsInVain } from '../format/changes.ts'
 import type { Assignment, Fence } from '../format/operation-types.ts'
 import { drivenRun } from './operations.ts'
 import { retryStuck } from './requests.ts'
-import { DOUBT_CHECK_MS, type RunRow, STUCK_RETRY_MS } from './run-row.ts'
+import { EARLY_CHECK_MS, type RunRow, STUCK_RETRY_MS } from './run-row.ts'
 import { isDrivenBy, isDelayed, isOpen, type Run, type RunningRun } from '../format/run.ts'
 import { isSuspect, STUCK_AFTER_CRASHES } from '../format/suspects.ts'
 
-/** The replicas that a run remembers not to fit. */
-const MAX_MISFITS = 256
+/** How many replicas with a replay mismatch a run remembers. */
+const MAX_MISMATCHED_REPLICAS = 256
 
 /** Deletes an expired run, tries a stuck one again, or checks the driver. `settle` then sees to the waits and deadlines. */
 export function onTimer(row: RunRow): void {
@@ -35,25 +35,28 @@ export function leave(row: RunRow, fence: Fence): void {
   if (drivenRun(row, fence) === undefined) return
   row.run.stops += 1
   row.wake()
-  row.doubtDriver()
+  row.checkDriverSoon()
 }
 
 /** Passes a run to the next replica. If none is left, the run is stuck, and this returns true. */
-export function replayMismatch(row: RunRow, fence: Fence, problem: string): boolean {
+export function onReplayMismatch(row: RunRow, fence: Fence, problem: string): boolean {
   const { run, host, kind, self } = row
   // The code can make a mistake after the run has begun to wait.
   const isWaiting = run.status === 'waiting' && run.id === fence.id && run.progress === fence.progress
   if (!isWaiting && drivenRun(row, fence) === undefined) return false
-  // A dispatcher sends a run back to a misfit only if it has no other replica.
+  // A dispatcher picks a replica with a known mismatch only if it has no other.
   const isRepeat = run.misfits.some((replica) => isSameReplica(replica, host.replica))
-  if (!isRepeat) run.misfits = [...run.misfits, host.replica].slice(-MAX_MISFITS)
+  if (!isRepeat) run.misfits = [...run.misfits, host.replica].slice(-MAX_MISMATCHED_REPLICAS)
   if (isWaiting || isRepeat || !host.chooseDriver(kind, self.key, run, false)) row.markStuck(problem, STUCK_RETRY_MS)
   else row.wake()
-  row.doubtDriver()
+  row.checkDriverSoon()
   return run.status === 'stuck'
 }
 
-/** Changes the row, so that a takeover which was decided before is refused. A suspect's turn begins with this. */
+/**
+ * Shows that the driver is alive. The change of the row voids any takeover that was decided before. A suspected run's
+ * turn also begins here.
+ */
 export function confirm(row: RunRow, fence: Fence): boolean {
   const run = drivenRun(row, fence)
   if (run === undefined) return false
@@ -62,12 +65,12 @@ export function confirm(row: RunRow, fence: Fence): boolean {
   return true
 }
 
-/** Gives a run another driver, unless it seems to cause the loss of its replicas. It is then stuck, and this returns why. */
+/** Replaces a lost driver. A run that seems to crash its replicas becomes stuck instead, and the reason is returned. */
 export function takeOver(row: RunRow, seen: Assignment): string | void {
   const { run } = row
   const isUnchanged = run.id === seen.id && run.progress === seen.progress && run.wakes === seen.wakes
   if (!isUnchanged || !isDrivenBy(run, seen.driver)) return
-  // A suspect that was still waiting for its turn cannot have caused it.
+  // A suspected run that was still waiting for its turn cannot have caused the crash.
   if (isSuspect(run) && run.isBeingTried !== true) return row.wake()
   run.crashes += 1
   if (run.crashes < STUCK_AFTER_CRASHES) return row.wake()
@@ -89,8 +92,8 @@ function checkDriver(row: RunRow, run: RunningRun): void {
   if (isHandedOver && !row.queue.worker.admit(row.path)) return row.enqueue()
   const silentMs = host.silenceOf(kind, run.driver)
   if (silentMs >= DRIVER_SILENCE_MS) host.takeOverIfLost(kind, self.key, assignmentOf(run, run.driver))
-  // The commit reminds the driver's replica, which may have missed the first one.
+  // This commit notifies the driver's replica again, which may have missed the commit that gave it the run.
   else run.wakes += 1
   if (silentMs === 0) row.checkLater()
-  else run.checkAt = row.now + DOUBT_CHECK_MS
+  else run.checkAt = row.now + EARLY_CHECK_MS
 }

@@ -24,7 +24,7 @@ const MAX_SIGNAL_NAME_BYTES = 500_000
 /** A signal, or an entity's cancel, for a key that nobody has started is kept for `keepMs`, but at least this long. @limit Internal */
 const EARLY_KEEP_MS = 24 * 60 * 60 * 1_000
 /** Children that one commit cancels. */
-const TOLD_AT_ONCE = 2_000
+const STOPPED_AT_ONCE = 2_000
 
 export function signal(row: RunRow, name: unknown, value: unknown): boolean {
   const { run } = row
@@ -67,14 +67,14 @@ export function stop(
   run.cancel ??= reason
   if (run.status === 'new') keepForStart(row)
   else if (how === 'kill') kill(row, reason)
-  // It has done nothing, so it needs no slot for a clean-up.
+  // A run that has not begun has nothing to clean up, and so needs no slot.
   else if (run.begunAt === undefined) row.endCancelled(reason)
   else if (run.status === 'stuck') retryStuck(row)
-  else row.doubtDriver()
+  else row.checkDriverSoon()
 }
 
 /** Passes a cancel or kill on to the children of a nursery, whose names only the journal has. */
-export async function tell(
+export async function stopChildren(
   row: RunRow,
   runId: string,
   nursery: OpenNursery,
@@ -90,12 +90,12 @@ export async function tell(
       children.set(childNameOf(entry.id), { id: entry.id, workflow: entry.workflow, hasEnded: false })
     if (entry.type === 'child' && entry.nursery === nursery.id) children.get(entry.child)!.hasEnded = true
   }
-  for (const [child, { id, workflow, hasEnded: isOver }] of children.entries().drop(skipped).take(TOLD_AT_ONCE)) {
+  for (const [child, { id, workflow, hasEnded: isOver }] of children.entries().drop(skipped).take(STOPPED_AT_ONCE)) {
     const parent = parentOf(row, nursery, child)
     if (!isOver) row.send(workflow, treePrefix(kind.name, self.key) + id, '$stop', how, reason, parent)
   }
-  const told = skipped + TOLD_AT_ONCE
-  if (children.size > told) row.send(kind.name, self.key, '$tell', runId, nursery, how, reason, told)
+  const stopped = skipped + STOPPED_AT_ONCE
+  if (children.size > stopped) row.send(kind.name, self.key, '$tell', runId, nursery, how, reason, stopped)
 }
 
 export function childEnded(
@@ -111,8 +111,8 @@ export function childEnded(
   if (run.id !== id || !isOpen(run) || nursery === undefined || nursery.generation !== generation) return
   const outcome = decode(encoded) as Outcome
   const isExpected = status === 'cancelled' && cancelOfChildren(run, nursery, row.kind.name) !== undefined
-  const ending = isExpected ? {} : status === 'cancelled' ? cancelledAlone(child, outcome) : outcome
-  const entry: ChildEntry = { type: 'child', nursery: nurseryId, child, ...ending }
+  const result = isExpected ? {} : status === 'cancelled' ? cancelledAlone(child, outcome) : outcome
+  const entry: ChildEntry = { type: 'child', nursery: nurseryId, child, ...result }
   row.append(entry)
   run.workflows = [...new Set([...run.workflows, ...workflows])]
   nursery.open -= 1
@@ -124,7 +124,7 @@ export function childEnded(
         : undefined
   if (endedAt < nursery.deadline && !isExpected) undoTimeoutIfInTime(nursery, cause !== undefined)
   if (cause !== undefined) nursery.cause ??= cause
-  if (nursery.cause !== undefined) row.doubtDriver()
+  if (nursery.cause !== undefined) row.checkDriverSoon()
 }
 
 export function retryStuck(row: RunRow): void {

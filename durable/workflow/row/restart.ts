@@ -21,7 +21,7 @@ export function restartRun(row: RunRow, restart: Restart): void {
     signalPages: kept,
     isLast: run.cancel !== undefined,
   }
-  // The ids of its steps and the messages of its children are then those of another run.
+  // With a new id, steps get new idempotency keys, and late messages from the last round's children are ignored.
   run.id = restart.id
   run.bytes = 0
   run.shape = 0
@@ -35,7 +35,7 @@ export function restartRun(row: RunRow, restart: Restart): void {
   row.appendArguments(decode(restart.args) as unknown[])
 }
 
-/** The driver knows where the unread signals are, except for those that have come since it last read the journal. */
+/** The pages that may have unread signals: those that the driver has found, and all that have grown since it last read the journal. */
 function pagesToKeep({ entries, pages, tail }: Run, { read }: Restart): number[] {
   const end = tail.length > 0 ? pages + 1 : pages
   const unseen = entries === read.entries ? [] : range(read.page, end)
@@ -44,7 +44,7 @@ function pagesToKeep({ entries, pages, tail }: Run, { read }: Restart): number[]
 
 function deletePages(row: RunRow, kept: readonly number[]): void {
   const { round, pages } = row.run
-  // That also deletes the records of the calls of failed steps, but would lose a successor's arguments.
+  // Deleting all pages also removes the call records of failed steps, but would lose a successor's arguments.
   if (row.run.successor === undefined && kept.every((index) => index === pages)) return row.deleteAllPages()
   const stored = new Set([...(round?.signalPages ?? []), ...range(round?.firstPage ?? 0, pages)])
   for (const index of stored.difference(new Set(kept))) row.deletePage(pageName(index))

@@ -30,13 +30,14 @@ import { checkTransition, moveTo } from '../format/transitions.ts'
 import { WorkflowRow } from './workflow-row.ts'
 
 /**
- * How often a run's driver is checked: after its age, within these bounds. A replica that has a heartbeat is found lost without that.
+ * How often a run's driver is checked: the interval is the time since the run woke, within these bounds. The loss of a
+ * replica with a heartbeat is found without this check.
  * @limit Internal, with MAX_DRIVER_CHECK_MS
  */
 const DRIVER_CHECK_MS = 10_000
 const MAX_DRIVER_CHECK_MS = 300_000
-/** The same while it is in doubt. A probe finds a silent replica in less time. */
-export const DOUBT_CHECK_MS = 3_000
+/** The time until the next check if the driver is missing or suspected. A probe finds a silent replica in less time. */
+export const EARLY_CHECK_MS = 3_000
 /** A stuck run is tried again at least this often, also if no replica has changed. @limit Internal */
 export const STUCK_RETRY_MS = 3_600_000
 /** An ended run stays at least this long, so that a watch which polls or reconnects still sees its end. @limit Internal */
@@ -68,7 +69,7 @@ export class RunRow extends WorkflowRow {
     this.append({ type: 'args', args }, `the arguments of ${kind.name}`)
     delete run.args
     if (definition.fields === undefined) return
-    // Later commits must not fail for it, and only warn.
+    // Lets an error of `fields` fail the start. Later commits must not fail, and only warn.
     definition.fields({ args: [...args], shown: undefined })
     const encoded = encodeValue(args, 'the arguments')
     if (encoded.length <= MAX_ROW_ARGUMENT_BYTES) run.args = encoded
@@ -82,7 +83,7 @@ export class RunRow extends WorkflowRow {
     run.tail = []
   }
 
-  /** Deletes the row's timer too, which {@link settle} sets again. */
+  /** Deletes all pages of the row. That deletes its timer too, which {@link settle} sets again. */
   deleteAllPages(): void {
     const { run, self } = this
     self.delete()
@@ -101,7 +102,7 @@ export class RunRow extends WorkflowRow {
     if (isDelayed(this.run)) this.run.wait = undefined
     if (!this.queue.worker.admit(this.path)) return this.enqueue()
     this.#releaseSlot()
-    // Without a replica it stays `running`, and the next check looks again.
+    // If no replica can drive the run, it stays `running`, and the next check looks again.
     this.#drive(this.host.chooseDriver(this.kind, this.self.key, this.run, prefersOwner))
     this.checkLater()
   }
@@ -129,7 +130,7 @@ export class RunRow extends WorkflowRow {
   checkLater(): void {
     const { run, now } = this
     const ms = Math.min(MAX_DRIVER_CHECK_MS, Math.max(DRIVER_CHECK_MS, now - run.wokenAt))
-    run.checkAt = now + (driverOf(run) === undefined ? DOUBT_CHECK_MS : ms)
+    run.checkAt = now + (driverOf(run) === undefined ? EARLY_CHECK_MS : ms)
   }
 
   /** Makes the run wait without a driver, until {@link settle} finds that it can go on. */
@@ -185,25 +186,25 @@ export class RunRow extends WorkflowRow {
     const { run, now } = this
     // A send to a deleted run has made a row, which nothing else would remove.
     if (!isStarted(run) && run.entries === 0 && run.cancel === undefined) return this.delete()
-    // The row has no room for both.
+    // The row has no room for both the outcome and the shown value.
     if (hasEnded(run) && run.outcome.length + (run.shown?.length ?? 0) > MAX_RUN_VALUE_BYTES) delete run.shown
     const nurseries = isOpen(run) ? run.nurseries : []
     if (nurseries.length > 0) passDeadlines(run, now)
     for (const nursery of nurseries) this.#passCancelOn(nursery)
-    // Only its timer ends a start's delay, because that waits for any stored replacement or cancel.
+    // Only the timer ends a start's delay, because the timer first waits for any stored replacement or cancel.
     if (run.status === 'waiting' && !isDelayed(run) && isReady(run, run.wait, now)) this.wake()
     const deadlines = nurseries.map(deadlineOf)
     this.setTimer(Math.min(run.checkAt, run.status === 'waiting' ? run.wait.until : Infinity, ...deadlines))
   }
 
-  /** Has another replica's driver checked soon, because it has news and may be frozen. */
-  doubtDriver(): void {
+  /** Brings the check of a remote driver forward. That driver must act on this commit, and may be frozen. */
+  checkDriverSoon(): void {
     const { run, host } = this
     const driver = driverOf(run)
     if (driver === undefined || isSameReplica(driver, host.replica)) return
-    // Asking begins a probe.
+    // Asking for a replica's silence starts a probe.
     host.silenceOf(this.kind, driver)
-    run.checkAt = Math.min(run.checkAt, this.now + DOUBT_CHECK_MS)
+    run.checkAt = Math.min(run.checkAt, this.now + EARLY_CHECK_MS)
   }
 
   /** The run's own span has ended with its start, so its failure gets another. */

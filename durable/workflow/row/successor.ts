@@ -8,7 +8,7 @@ import { PageMissing } from '../format/journal.ts'
 import type { RunRow } from './run-row.ts'
 import type { Successor } from '../format/run.ts'
 
-/** The page with its arguments, for which the row has no room. No journal has this index. */
+/** The page with the successor's arguments, for which the row has no room. No journal uses this index. */
 const ARGUMENTS_PAGE = -1
 
 export function storeSuccessor(row: RunRow, args: readonly unknown[], successor: Successor): void {

@@ -67,7 +67,7 @@ export abstract class WorkflowRow {
     return this.host.queueOf(this.kind)
   }
 
-  /** Every message ends with it. */
+  /** Brings the row into a consistent state. It runs after each message's handler. */
   abstract settle(): void
 
   /** Calls back when this transaction's changes are durable. */
@@ -99,7 +99,7 @@ export abstract class WorkflowRow {
     else self.setTimer('next', new Date(at), kind.functions.get('$timer')!)
   }
 
-  /** Notes that the timer has fired and is gone. The next one is then set even if it has the same time. */
+  /** Records that the timer has fired and is gone, so that the next timer is set even if it has the same time. */
   forgetFiredTimer(): void {
     this.#state.timerAt = Infinity
   }
