@@ -1,13 +1,15 @@
 // Refuses a retry that would be unsafe, or could only fail again.
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Cancelled, describeError } from '../../../node/errors/errors.ts'
 import { isError } from '../../../node/errors/is-error.ts'
-import { baseNameOf, joinId, operationId, showId, treePrefix } from '../../kind/run-names.ts'
+import { baseNameOf, firstTryOf, joinId, numberOf, operationId, showId, treePrefix } from '../../kind/run-names.ts'
 import { hasEnded } from '../../kind/run-state.ts'
 import type { Definition } from '../../kind/workflow-definition.ts'
 import { pathOf } from '../../store/format.ts'
 import { isRemoved } from '../format/changes.ts'
 import type { OperationEntry } from '../format/journal.ts'
 import { RUN_SCOPE } from '../format/run.ts'
+import { never } from '../replay/effects.ts'
 import type { Draft, RunView } from './draft.ts'
 import { failuresInGroups, failuresOf, findDependents, isWork } from './failures.ts'
 import {
@@ -21,7 +23,7 @@ import {
   unsafe,
   type Verdict,
 } from './refusal.ts'
-import type { Trace } from './trace.ts'
+import { Trace } from './trace.ts'
 
 const MAX_CAUSES = 10
 
@@ -165,4 +167,52 @@ function workAfter({ id }: OperationEntry, draft: Draft, trace: Trace): Operatio
 function causesOf(error: unknown, depth = 0): unknown[] {
   if (!isError(error) || error.cause === undefined || depth === MAX_CAUSES) return [error]
   return [error, ...causesOf(error.cause, depth + 1)]
+}
+
+/** The id of a step that only the fixed code calls, after stored ones of its name. @param before the replay of the unchanged journal */
+export function findNextInLoop({ run }: RunView, draft: Draft, before: Trace): string | undefined {
+  if (run.status !== 'failed' || before.failure !== undefined) return undefined
+  const isNew = (id: string): boolean => id === firstTryOf(id) && draft.get(id) === undefined
+  const followsStored = (id: string): boolean => draft.get(operationId(baseNameOf(id), numberOf(id) - 1)) !== undefined
+  const steps = before.calls.values().filter(({ operation }) => operation.type === 'step')
+  return steps.map(({ operation }) => operation.id).find((id) => isNew(id) && followsStored(id))
+}
+
+/**
+ * Checks that an error ends a loop. Steps of one name are numbered in the order of their calls. So if a fix stops a loop from
+ * skipping or repeating an item, stored results go to the wrong items, and the journal does not show that.
+ *
+ * @param next from {@link findNextInLoop}
+ */
+export async function checkLoop(row: RunView, draft: Draft, next: string): Promise<Verdict> {
+  const name = baseNameOf(next)
+  if (!(await goesOnAfterError(row, draft, name, numberOf(next) - 1))) return undefined
+  return unsafe(
+    `its fixed code calls '${name}' more often, in a loop that goes on after an error. If the bug has made that loop skip or repeat an item, the stored results would go to the wrong items. If it has not, use --from '${showId(next)}', which repeats nothing. Otherwise ${GO_BACK}`,
+  )
+}
+
+/** The warning for a loop that has passed {@link checkLoop}. */
+export function loopWarning(next: string): string {
+  return `goes on at '${showId(next)}'. The earlier steps of that name keep their results by their order, so the bug must not have skipped or repeated one`
+}
+
+/** Replays the run, and throws from one call of `flow.step`. As with a bug there, a `catch` on its promise sees nothing. */
+async function goesOnAfterError(row: RunView, draft: Draft, name: string, number: number): Promise<boolean> {
+  const later: string[] = []
+  let calls = 0
+  const { failure } = await Trace.of(row, await draft.read(), [], (trace) => {
+    trace.replaceStep = (called) => {
+      if (calls === number) {
+        later.push(called)
+        return never()
+      }
+      if (called === name) calls += 1
+      if (calls < number) return undefined
+      // A library may pass the error on only in the next turn.
+      void nextTurn().then(() => trace.runSteps())
+      throw new Error('a retry is trying whether this error ends its loop')
+    }
+  })
+  return calls === number && failure === undefined && (later.length === 0 || later.includes(name))
 }

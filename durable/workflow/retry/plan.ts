@@ -10,14 +10,16 @@ import type { StartOperation } from '../format/operation-types.ts'
 import { type RetryRequest, showFlags } from '../format/retry-types.ts'
 import { type OpenNursery, RUN_SCOPE } from '../format/run.ts'
 import type { RunRow } from '../row/run-row.ts'
-import { checkLoop, findNextInLoop, loopWarning } from './check-loop.ts'
 import {
   checkCancels,
   checkGoesOn,
   checkKillIsOver,
+  checkLoop,
   checkNumbers,
   checkReached,
   checkTimes,
+  findNextInLoop,
+  loopWarning,
   staleTimeWarning,
 } from './check-plan.ts'
 import { Draft, type RunView } from './draft.ts'
