@@ -12,6 +12,8 @@ const INDEX_BUILD_MS = 6 * 60 * 60 * 1_000
 const BLOCKER_CHECK_MS = 2_000
 /** The SQLSTATE of a statement's timeout. */
 const CANCELLED = '57014'
+/** The SQLSTATE of a name that is taken. */
+const DUPLICATE_NAME = '42P07'
 
 /** Any role sees a session's user and application, but the start of its transaction only for its own. */
 const FIND_BLOCKER = `
@@ -40,18 +42,26 @@ export class IndexBuilder {
   }
 
   /** @throws StoreFailed */
-  async apply(layout: FieldLayout, { keepsOldIndexes, onWait }: IndexingOptions): Promise<void> {
+  async apply(layout: FieldLayout, options: IndexingOptions): Promise<void> {
     await this.#building.acquire(currentScope())
     try {
-      const changes = await layoutChanges(this.#schema.pool, this.#schema.name, layout, keepsOldIndexes)
-      if (changes.length === 0) return
-      await this.#requireNoOtherBuild()
-      const running = this.#runEach(changes)
-      if (onWait !== undefined) await this.#reportWaits(running, onWait)
-      await running
+      await this.#applyChanges(layout, options)
+    } catch (error) {
+      if (sqlStateOf(error) !== DUPLICATE_NAME) throw error
+      // Another replica may have created the index since it was found missing. A name that is really taken fails again.
+      await this.#applyChanges(layout, options)
     } finally {
       this.#building.release()
     }
+  }
+
+  async #applyChanges(layout: FieldLayout, { keepsOldIndexes, onWait }: IndexingOptions): Promise<void> {
+    const changes = await layoutChanges(this.#schema.pool, this.#schema.name, layout, keepsOldIndexes)
+    if (changes.length === 0) return
+    await this.#requireNoOtherBuild()
+    const running = this.#runEach(changes)
+    if (onWait !== undefined) await this.#reportWaits(running, onWait)
+    await running
   }
 
   /** A view that cannot be replaced must not cost the indexes, nor one index the others. @throws the first failure */
@@ -72,7 +82,7 @@ export class IndexBuilder {
   }
 
   #explainPooled(error: unknown): unknown {
-    if ((error as { cause?: { code?: string } }).cause?.code !== CANCELLED) return error
+    if (sqlStateOf(error) !== CANCELLED) return error
     return new StoreFailed(
       `the store ${this.#schema.location} has cancelled a build, and its statement_timeout cannot be lifted behind a pooler: run 'greenroom entities migrate' with the server's direct URL`,
       { cause: error },
@@ -103,6 +113,10 @@ export class IndexBuilder {
     const [blocker] = await pool.query<Session>(FIND_BLOCKER, [`${name}.entities`])
     return blocker && `the build waits for ${describeSession(blocker)}`
   }
+}
+
+function sqlStateOf(error: unknown): string | undefined {
+  return (error as { cause?: { code?: string } }).cause?.code
 }
 
 /** Names a transaction that something waits for, and the way to end it. */

@@ -1,5 +1,8 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { schemaOf } from '../../../durable/store/migrations.ts'
+import { indexForm } from '../../../durable/store/postgres/indexes.ts'
 import { postgresMigrations } from '../../../durable/store/postgres/migrations.ts'
+import type { PostgresSchema } from '../../../durable/store/postgres/schema.ts'
 import { readVitals } from '../../../index.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
@@ -38,6 +41,21 @@ describe.skipIf(reason !== undefined)(`a store in PostgreSQL${reason === undefin
   async function applyPrintedSql(url: string): Promise<void> {
     await server.sql((await greenroom('entities', 'migrate', '--sql', '--store', url)).stdout, url)
   }
+
+  it("accepts an index that another replica has just created, but not another object with the index's name", async () => {
+    const url = await server.newDatabase()
+    const [loser, winner] = [await opened(url), await opened(url)]
+    const layout = { kind: 'box', fields: [{ name: 'size', type: 'number' }], indexes: [['size']] } as const
+    const { pool } = schemaOf(loser) as PostgresSchema
+    vi.spyOn(pool, 'reserve').mockImplementationOnce(async (ms) => {
+      await winner.indexFields(layout)
+      return await pool.reserve(ms)
+    })
+    await expect(loser.indexFields(layout)).resolves.toBeUndefined()
+
+    await server.sql(`create table greenroom.${indexForm('bag', ['size']).name} ()`, url)
+    await expect(loser.indexFields({ ...layout, kind: 'bag' })).rejects.toThrow("another 'schema'")
+  })
 
   it('is separate for each schema, and warns of the schema public', async () => {
     const url = await server.newDatabase()
