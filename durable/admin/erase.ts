@@ -1,4 +1,4 @@
-// Erases entities for good. It keeps no place in the store, so an interrupted run is finished by running it again.
+// Erases entities for good. No progress is stored: to finish an interrupted erase, run it again.
 import { pause } from '../../node/async/wait-at-most.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
@@ -7,6 +7,7 @@ import { ENTITY_POLL_MS } from '../kind/protocol.ts'
 import type { Erased, EraseOptions } from '../kind/query-types.ts'
 import { ERASED_RESULT, pathOf, STORE_PAGE } from '../store/format.ts'
 import { isRequest } from '../store/inbox.ts'
+import { listPages } from '../store/paging.ts'
 import type { TextRange } from '../store/store-queries.ts'
 import { type Store, type StoredRow, type StoredTimer, StoreFailed, type StoreWrite } from '../store/store.ts'
 import { isInRange, prefixRange, textAfter } from '../store/text-order.ts'
@@ -75,7 +76,7 @@ function keptBusy(): Error {
   )
 }
 
-/** Work that has not been stopped yet can write to keys that are done. So only a pass that finds nothing is the last. */
+/** Repeats until a pass finds nothing, because running work can write erased keys again. Returns false at the limit of passes. */
 async function* eraseUntilEmpty(eraser: Eraser, paths: TextRange): AsyncGenerator<Erased, boolean> {
   for (let pass = 0; pass < MAX_ERASE_PASSES; pass++) {
     const timers = yield* eraseTimers(eraser.store, paths)
@@ -103,24 +104,26 @@ async function* eraseTimers(
   }
 }
 
-/** Returns whether it has found any. A row that changes meanwhile is left to the next pass. */
+/** Deletes rows, and returns whether there were any. A row that changes meanwhile is left to the next pass. */
 async function* eraseRows(eraser: Eraser, paths: TextRange): AsyncGenerator<Erased, boolean> {
   const { store, onDeleted, isTree } = eraser
-  for (let last: string | undefined; ;) {
+  let hadRows = false
+  for await (const page of listPages(store, paths.from)) {
     await currentScope().checkpoint()
-    const rows = (await store.list(paths.from, last)).filter(({ path }) => isInRange(path, paths))
-    if (rows.length === 0) return last !== undefined
+    const rows = page.filter(({ path }) => isInRange(path, paths))
+    if (rows.length === 0) break
+    hadRows = true
     // A run's descendants go first, so that none outlives it. If it starts more meanwhile, its deletion is refused.
     for (const tree of rows.flatMap(descendantsOf)) yield* eraseTree(eraser, tree)
     const deleted = await store.commit(rows.map((row) => deletionOf(row, sendsAtDeletion(row, !isTree))))
     for (const path of deleted) onDeleted?.(path)
     const ofQueue = new Set(rows.filter(isQueueRow).map(({ path }) => path))
     yield { ...NOTHING_ERASED, entities: deleted.filter((path) => !ofQueue.has(path)).length }
-    last = rows.at(-1)!.path
   }
+  return hadRows
 }
 
-/** The receipts themselves stay until they expire, so that a repeated call does not run again. */
+/** Erases the results in receipts. The receipts stay until they expire, so that a repeated call does not run again. */
 async function* eraseResults(store: Store, paths: TextRange): AsyncGenerator<Erased> {
   let cursor: string | undefined
   do {

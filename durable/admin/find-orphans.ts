@@ -3,6 +3,7 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { kinds } from '../kind/kind.ts'
 import { ancestorsOf, treePrefix } from '../kind/run-names.ts'
 import { escapeText, pathOf, splitPath } from '../store/format.ts'
+import { listPages } from '../store/paging.ts'
 import type { TextRange } from '../store/store-queries.ts'
 import type { Store } from '../store/store.ts'
 import { isInRange, prefixRange, textAfter } from '../store/text-order.ts'
@@ -23,7 +24,7 @@ export async function* findOrphans(store: Store, runs: TextRange): AsyncGenerato
   }
 }
 
-/** The store does not list a workflow that was never served, although starts may wait for it. */
+/** The stored and the declared workflows. The store does not list one that was never served, although starts may wait for it. */
 async function findWorkflows(store: Store): Promise<Set<string>> {
   const declared = [...kinds.values()].filter(({ workflow }) => workflow !== undefined).map(({ name }) => name)
   return new Set([...(await findStoredWorkflows(store)), ...declared])
@@ -31,8 +32,7 @@ async function findWorkflows(store: Store): Promise<Set<string>> {
 
 /** Yields the rows under a prefix, and then the workflow's waiting sends and requests, which need no row. */
 async function* pagesUnder(store: Store, workflow: string, prefix: string): AsyncGenerator<{ path: string }[]> {
-  const start = pathOf(workflow, prefix)
-  for (let rows = await store.list(start); rows.length > 0; rows = await store.list(start, rows.at(-1)!.path)) {
+  for await (const rows of listPages(store, pathOf(workflow, prefix))) {
     await currentScope().checkpoint()
     yield rows
   }

@@ -1,23 +1,26 @@
 // During a deploy, replicas may compute different fields, and must not undo each other's repairs. So the declaration has
 // an owner: the replica that has started last, or any other once that one is gone. Only the owner repairs rows and builds
 // indexes. That is for progress alone. Answers are right whoever owns it, because each row names its version.
+import { hash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
+import { areaLog } from '../../node/actor/log.ts'
 import type { BackgroundTask } from '../../node/async/background-task.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Kind } from '../kind/kind.ts'
 import { ownReplicaId } from '../routing/replica-id.ts'
 import { hasStore } from '../routing/store-group.ts'
+import { STORE_PAGE } from '../store/format.ts'
 import { storeTask } from '../store/retry-log.ts'
 import type { FieldLayout, StoredFields } from '../store/store-queries.ts'
-import type { Store } from '../store/store.ts'
-import { chooseVersion } from './choose-version.ts'
+import type { Store, StoredRow } from '../store/store.ts'
+import { textAfter } from '../store/text-order.ts'
 import { type Declaration, layoutOf, readDeclaration, writeDeclaration } from './declaration.ts'
 import { FieldTypes } from './field-types.ts'
 import { KindFields } from './kind-fields.ts'
 import { LayoutTask } from './layout-task.ts'
 import { FIELDS_POLL_MS, Repair } from './repair.ts'
-import { computeFields } from './stale-rows.ts'
+import { computeFields, wholeKind } from './stale-rows.ts'
 
 /** A starting replica waits this long for a kind's view and indexes. They are then finished in the background. */
 const LAYOUT_AT_START_MS = 1_000
@@ -38,9 +41,9 @@ export class FieldUpkeep {
   readonly #reviews: BackgroundTask
   readonly #layouts: LayoutTask
   readonly #mayHaveOldReplica: () => boolean
-  /** As it was last read or written. */
+  /** The declaration as this replica last read or wrote it. */
   #declared: Declaration | undefined
-  /** That row's revision, as it was last read. */
+  /** The revision of the declaration's row at the last read. */
   #declaredRev = 0
   #mustClaim = true
   #hasJoined = false
@@ -57,7 +60,7 @@ export class FieldUpkeep {
     this.#store = store
     this.#mayHaveOldReplica = () => !this.#hasJoined || mayHaveOldReplica()
     this.#types = new FieldTypes(this.fields, () => this.#declaring.wake())
-    this.#repair = new Repair(store, this.fields, (values) => this.#types.note(values))
+    this.#repair = new Repair(store, this.fields, (values) => this.#types.record(values))
     this.#declaring = storeTask(scope, `declaring the fields of '${kind.name}'`, FIELDS_POLL_MS, () => this.#declare())
     this.#repairs = storeTask(scope, `repairing the fields of '${kind.name}'`, FIELDS_POLL_MS, async () =>
       this.isOwner ? await this.#repair.step(this.version!) : undefined,
@@ -92,7 +95,7 @@ export class FieldUpkeep {
     await waitAtMost(LAYOUT_AT_START_MS, this.#layouts.run(), { scopes: [this.#runtime.scope] })
   }
 
-  /** Another replica may have taken this one for gone while its `setup` ran. */
+  /** Claims the declaration again. While `setup` ran, another replica may have taken this one for gone. */
   onJoined(): void {
     this.#hasJoined = true
     this.#mustClaim = true
@@ -104,11 +107,11 @@ export class FieldUpkeep {
     if (this.fields.kind.runRows?.lacksArguments(state) === true) return undefined
     const values = this.fields.valuesOf(path, state)
     if (this.version === undefined) return undefined
-    this.#types.note(values)
+    this.#types.record(values)
     return { version: this.version, values }
   }
 
-  /** Call it at each poll. */
+  /** Checks whether the owner, and any replica of an old release, are still there. Call it at each poll. */
   followReplicas(): void {
     this.#ownerAbsences = this.#isOwnerPresent() || this.#runtime.drain.hasBegun ? 0 : this.#ownerAbsences + 1
     if (this.#ownerAbsences > 0) this.#declaring.wake()
@@ -162,10 +165,10 @@ export class FieldUpkeep {
 
   async #chooseVersion(stored: Declaration | undefined): Promise<number> {
     const sample = await this.#store.list(`${this.fields.kind.name}/`)
-    // So the view has the right types from the start.
+    // Recording the sample's types gives the SQL view the right columns from the start.
     for (const row of sample) {
       const computed = await computeFields(this.#store, this.fields, row)
-      if (computed.type === 'computed') this.#types.note(computed.values)
+      if (computed.type === 'computed') this.#types.record(computed.values)
     }
     return await chooseVersion(this.#store, this.fields, stored, sample)
   }
@@ -227,7 +230,48 @@ export class FieldUpkeep {
   }
 }
 
-/** A store of the user's own may lack these methods. */
+/** Whether a store has the methods for queries. A custom store may lack them. */
 export function canQuery(store: Store): boolean {
   return store.queryByFields !== undefined && store.countByFields !== undefined && store.setFields !== undefined
+}
+
+/**
+ * The version under which this replica writes fields. Replicas with the same code choose the same one.
+ *
+ * A version follows from the text of `fields`. A helper that it calls can change while that text stays, so a starting
+ * replica also compares some stored fields with its own.
+ *
+ * @param sample the kind's first rows
+ * @throws StoreFailed
+ */
+async function chooseVersion(
+  store: Store,
+  fields: KindFields,
+  declared: Declaration | undefined,
+  sample: readonly StoredRow[],
+): Promise<number> {
+  const { kind, code, names } = fields
+  const version = declared?.code === code ? declared.version : versionOf(code)
+  if (declared === undefined || sample.length === 0) return version
+
+  const range = { to: textAfter(sample.at(-1)!.path) }
+  const { rows } = await store.queryByFields!({
+    ...wholeKind(kind.name, version),
+    ...range,
+    order: [],
+    limit: STORE_PAGE,
+  })
+  const differences = await Array.fromAsync(rows, async (row) => {
+    const own = await computeFields(store, fields, row)
+    return own.type === 'refused' || names.some((name) => own.values[name] !== row.values[name])
+  })
+  if (!differences.includes(true)) return version
+  areaLog('store').warn(
+    `'fields' of '${kind.name}' has the same text as before, but gives other values, so all fields are computed again. It must depend only on the state, and not on the time. When a helper of it changes, change 'fieldsVersion' too`,
+  )
+  return versionOf(`${code} after ${version}`)
+}
+
+function versionOf(text: string): number {
+  return 1 + (hash('sha256', text, 'buffer').readUInt32BE() % (2 ** 31 - 1))
 }

@@ -3,7 +3,7 @@ import { childNameOf, firstTryOf, joinId, nameOf, nextId, nurseryIdOf, showId } 
 import type { Definition } from '../../kind/workflow-definition.ts'
 import type { OperationEntry } from '../format/journal.ts'
 import type { Draft } from './draft.ts'
-import { listNames, RetryRefusal } from './refusal.ts'
+import { blocked, listNames, type RetryRefusal } from './refusal.ts'
 import type { Trace } from './trace.ts'
 
 const UNNAMED = new Set<OperationEntry['type']>(['join', 'next', 'cancel'])
@@ -12,12 +12,11 @@ const UNNAMED = new Set<OperationEntry['type']>(['join', 'next', 'cancel'])
 export interface Target {
   /** All operations of a name, or one. */
   readonly named: readonly OperationEntry[]
-  /** Set if it names an operation of a child. `named` is then that child's start. */
+  /** The rest of `from`, if that names an operation inside a child. `named` is then the child's start. */
   readonly inChild?: string
 }
 
-/** @throws RetryRefusal */
-export function findTarget(draft: Draft, from: string, { formerNames }: Definition): Target {
+export function findTarget(draft: Draft, from: string, { formerNames }: Definition): Target | RetryRefusal {
   const all = draft.operations.filter(({ type, isRetried }) => !UNNAMED.has(type) && isRetried !== true)
   const names = [from, ...(formerNames.get(from) ?? [])]
   const named = all.filter(({ id }) => names.includes(nameOf(id)) || showId(id) === from)
@@ -27,10 +26,13 @@ export function findTarget(draft: Draft, from: string, { formerNames }: Definiti
     if (prefix !== undefined) return { named: [start], inChild: from.slice(prefix.length + 1) }
   }
   const listed = listNames(all.filter(({ type }) => type !== 'start').map(({ id }) => nameOf(id)))
-  throw new RetryRefusal(`it has no operation '${from}': ${listed === '' ? 'leave that out' : `use one of ${listed}`}`)
+  return blocked(`it has no operation '${from}': ${listed === '' ? 'leave that out' : `use one of ${listed}`}`)
 }
 
-/** If only failures are named, they are left to the rest of the retry, and so keep their idempotency keys. */
+/**
+ * Undoes the target and all later operations. If the target has only failures, `takeBackFailures` removes them instead,
+ * so they keep their idempotency keys.
+ */
 export function goBack(draft: Draft, trace: Trace, { named, inChild }: Target): void {
   const redoesWork = !named.every((entry) => 'error' in entry)
   const cutAt = named.reduce((first, entry) => Math.min(first, usedAt(entry, draft, trace)), Infinity)

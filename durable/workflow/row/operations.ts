@@ -1,11 +1,11 @@
 // What a driver commits. Each operation either ends, which the journal records, or makes the run wait.
+import { backoffMs } from '../../../node/async/backoff.ts'
 import { Cancelled, DeadlineExceeded, LimitExceeded } from '../../../node/errors/errors.ts'
 import { hashText } from '../../../patterns/service/balancer.ts'
 import { baseNameOf, childNameOf, treePrefix } from '../../kind/run-names.ts'
 import type { Parent } from '../../kind/run-requests.ts'
 import { isSameReplica } from '../../routing/replica-id.ts'
 import { cancelOf, cancelOfChildren, isCancelled } from '../format/cancels.ts'
-import { slowCaughtCancels } from './caught-cancels.ts'
 import { isReady, overdueAround } from '../format/deadlines.ts'
 import { encodeValue, type OperationEntry, ORDER_MARK, shieldField } from '../format/journal.ts'
 import type {
@@ -17,13 +17,10 @@ import type {
   StepOperation,
   StepResult,
 } from '../format/operation-types.ts'
-import { needsToken } from '../format/slot-request.ts'
-import { restartRun } from './restart.ts'
+import { countChildren } from '../format/read-run.ts'
 import type { ChildRetry } from '../format/retry-types.ts'
-import type { RunRow } from './run-row.ts'
 import {
   awaitedNames,
-  countEnded,
   type LongStep,
   nurseryOf,
   type OpenNursery,
@@ -33,6 +30,9 @@ import {
   type Wait,
   waitsOf,
 } from '../format/run.ts'
+import { needsToken } from '../format/slot-request.ts'
+import { restartRun } from './restart.ts'
+import type { RunRow } from './run-row.ts'
 
 /**
  * The entries of one run's journal, and their encoded size. An operation or signal takes one, and a child two. Clean-up in a
@@ -42,10 +42,18 @@ import {
 const MAX_JOURNAL_ENTRIES = 250_000
 const MAX_JOURNAL_BYTES = 256 * 1024 * 1024
 const CLEAN_UP_ROOM = 1.1
-/** An operation is refused up to here. A run that goes on catching that becomes stuck. */
+/** Up to this share of the limits, a refused operation is recorded and throws. A run that keeps catching that error then becomes stuck. */
 const REFUSAL_ROOM = 1.2
 /** The retries of a group whose errors the row keeps. */
 const KEPT_RETRY_ERRORS = 20
+
+/**
+ * A run that has caught this many cancels pauses after every few more, for up to MAX_CANCEL_PAUSE_MS.
+ * @limit Internal, with CANCELS_BETWEEN_PAUSES MAX_CANCEL_PAUSE_MS
+ */
+const MAX_CAUGHT_CANCELS = 100
+const CANCELS_BETWEEN_PAUSES = 20
+const MAX_CANCEL_PAUSE_MS = 8_000
 
 /** Returns the run if this replica still drives it, and has missed no commit. */
 export function drivenRun({ run, host }: RunRow, { id, progress }: Fence): RunningRun | undefined {
@@ -53,7 +61,7 @@ export function drivenRun({ run, host }: RunRow, { id, progress }: Fence): Runni
   return run.id === id && run.progress === progress ? run : undefined
 }
 
-/** Applies a driver's operations. Returns false if it is fenced out. */
+/** Applies a driver's operations. Returns false if the driver is fenced out. */
 export function advance(row: RunRow, fence: Fence, given: Advance): boolean {
   const { operations, isBusy, isLeaving, spentRecords, shown } = given
   const run = drivenRun(row, fence)
@@ -72,7 +80,7 @@ export function advance(row: RunRow, fence: Fence, given: Advance): boolean {
   return true
 }
 
-/** Puts a run back into the queue before a step, which lacks a slot or a token, or is paused. Returns false if it is fenced out. */
+/** Queues a run again, because its next step lacks a slot or a token, or is paused. Returns false if the driver is fenced out. */
 export function requeue(row: RunRow, fence: Fence): boolean {
   const run = drivenRun(row, fence)
   if (run === undefined) return false
@@ -120,7 +128,7 @@ function refusalOf(run: Run, { scopes }: Operation, workflow: string): Error | u
   return fullJournal(run, roomIn(scopes))
 }
 
-/** The share of the journal's limits that an operation may use. Only one in a shield lacks the run's scope. */
+/** The share of the journal's limits that an operation may use. A shielded operation, which lacks the run's scope, gets more. */
 function roomIn(scopes: readonly string[]): number {
   return scopes[0] === RUN_SCOPE ? 1 : CLEAN_UP_ROOM
 }
@@ -208,7 +216,7 @@ function awaitRetry(row: RunRow, operation: StepOperation): void {
   beginWait(row, operation, row.now)
 }
 
-/** The retries of the other steps in an operation's group. Any other wait has left the code. */
+/** The pending retries of the other steps in an operation's group. Any other stored wait was removed from the code, and is dropped. */
 function otherRetries(run: Run, operation: Operation): Wait[] {
   if (operation.type !== 'step' || operation.isInGroup !== true) return []
   return waitsOf(run).filter(({ type, id }) => type === 'step' && id !== operation.id)
@@ -237,7 +245,7 @@ function receive(row: RunRow, operation: Extract<Operation, { type: 'receive' }>
   if (beginWait(row, operation, Math.min(until, row.now + Math.ceil(timeoutMs))) === 'waiting') return
   const wait = row.run.wait!
   const names = awaitedNames(wait)
-  // The driver knows of no unread signal, so the names are in the order in which their first ones have come.
+  // Without `oldest`, the driver knew no unread signal of these names. So `unread` has them in the order of arrival.
   const name = oldest ?? unread.keys().find((one) => names.includes(one))
   if (name === undefined || wait.hasTimedOut === true) {
     const ms = until === Infinity ? timeoutMs : Math.max(0, wait.until - wait.since)
@@ -269,7 +277,7 @@ function startChild(row: RunRow, operation: StartOperation): void {
   const key = treePrefix(kind.name, self.key) + id
   if (nursery.generation === undefined) self.startRun({ workflow, key }, args, origin)
   else row.send(workflow, key, '$retryChild', args, origin, retryOf(nursery, operation))
-  nursery.started = countEnded(nursery) + nursery.open + 1
+  nursery.started = countChildren(nursery).started + 1
   nursery.open += 1
   delete run.isCounted
   if (!run.workflows.includes(workflow)) run.workflows.push(workflow)
@@ -353,4 +361,17 @@ function recordEnd(run: Run, operation: Operation): void {
   // The steps of a group end in any order.
   const isInGroup = operation.type === 'step' && operation.isInGroup === true
   run.shape = isInGroup ? (run.shape ^ hashText(id)) >>> 0 : hashText(`${run.shape} ${id}`)
+}
+
+/** Pauses a run whose loop catches its cancel. It would write without end, and keep its slot. @param last a commit's last operation */
+function slowCaughtCancels(row: RunRow, last: Advance['operations'][number] | undefined): void {
+  const { run } = row
+  // A block may have asked for thousands of starts before the cancel.
+  if (last === undefined || !('scopes' in last) || last.type === 'start') return
+  if (run.status !== 'running' || !isCancelled(run, last.scopes)) return
+  run.cancelsThrown = (run.cancelsThrown ?? 0) + 1
+  const pauses = (run.cancelsThrown - MAX_CAUGHT_CANCELS) / CANCELS_BETWEEN_PAUSES
+  if (pauses < 0 || !Number.isInteger(pauses)) return
+  const problem = `it has caught its cancel ${run.cancelsThrown} times, last at '${baseNameOf(last.id)}', and is slowed: let its loop throw Cancelled on, or use 'greenroom runs kill'`
+  row.markStuck(problem, backoffMs(pauses, 1_000, MAX_CANCEL_PAUSE_MS))
 }
