@@ -9,6 +9,7 @@
 //   started        The nursery's number of ended children is unknown.
 //
 // The results are never stored, so a row keeps the bytes that every release expects.
+import { unpackOrder } from '../../kind/start-order.ts'
 import type { OpenNursery, Run } from './run.ts'
 
 /** What a row means for its queue, whichever release has written it. */
@@ -31,7 +32,7 @@ export function readRun(run: Run): RunFacts {
   return {
     isDispatched,
     priority: isDispatched ? priority : 0,
-    enqueuedAtMicros: isDispatched && order !== undefined ? order[0] : ticket,
+    enqueuedAtMicros: isDispatched && order !== undefined ? unpackOrder(order).at : ticket,
     queuedAt: queuedAt(run),
     isCounted: isCounted ?? (run.lastStep !== undefined || run.workflows.length > 0),
     isCountReset: isCounted === false,
@@ -47,7 +48,7 @@ export function countChildren({ started, open }: OpenNursery): { ended: number; 
 function queuedAt({ ticket, order, wokenAt, isDispatched, begunAt, wait }: Run): number {
   const startedAt = Math.floor(ticket / 1_000)
   // A start that was stored without a replica has its caller's time, and has waited since then.
-  if (begunAt === undefined && ticket === order?.[0]) return startedAt
+  if (begunAt === undefined && order !== undefined && ticket === unpackOrder(order).at) return startedAt
   if (isDispatched === true || begunAt === undefined) return Math.max(startedAt, wokenAt)
   return Math.max(wokenAt, wait?.until ?? Infinity)
 }

@@ -1,5 +1,6 @@
 // A queued run as its dispatcher sees it, and its place in the store's index.
 import { fieldText } from '../../fields/field-text.ts'
+import { unpackOrder } from '../../kind/start-order.ts'
 import { compareText } from '../../store/text-order.ts'
 import { readRun } from './read-run.ts'
 import { type Run, waitsOf } from './run.ts'
@@ -32,7 +33,7 @@ export function requestOf(key: string, run: QueuedRun): SlotRequest {
     tenant: run.tenant,
     priority,
     ticket: enqueuedAtMicros,
-    after: run.begunAt === undefined ? run.order?.[1] : undefined,
+    after: run.begunAt === undefined ? run.order && unpackOrder(run.order).previous : undefined,
     // A cancelled run usually ends without another step. If it needs a token after all, it queues again.
     needsToken: run.cancel === undefined ? needsToken(run) : isCountReset,
     misfits: run.misfits.map(({ peerId }) => peerId),

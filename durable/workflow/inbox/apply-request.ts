@@ -1,7 +1,7 @@
 // The message `$request`. Its commit also deletes the request, and is refused if that is gone.
 import { isClockFaked } from '../../../node/scopes/clock.ts'
 import type { Origin, SqlRequest, StartOrder } from '../../kind/run-requests.ts'
-import { nextTicket } from '../../kind/start-order.ts'
+import { nextTicket, packOrder, unpackOrder } from '../../kind/start-order.ts'
 import { cancelAs, signal } from '../row/requests.ts'
 import type { RunRow } from '../row/run-row.ts'
 import { begin, passUnlessQueued, refuseStart } from '../row/starts.ts'
@@ -16,7 +16,7 @@ const POSTPONED_MS = 1_000
 export async function applyRequest(row: RunRow, request: InboxRequest, stored: StartOrder): Promise<void> {
   // A start without a transaction has its caller's order. A test's clock is not the database's.
   const ofCaller = request.type === 'start' ? request.origin?.order : undefined
-  const order: StartOrder = ofCaller ?? (isClockFaked() ? [nextTicket(row.now)] : stored)
+  const order: StartOrder = ofCaller ?? (isClockFaked() ? packOrder({ at: nextTicket(row.now) }) : stored)
   if (request.type === 'start') return start(row, request, { ...request.origin, order })
   if (request.type === 'signal') signal(row, request.name, request.value)
   else if (request.type === 'cancel') cancelAs(row, request.origin?.user)
@@ -28,8 +28,8 @@ export async function applyRequest(row: RunRow, request: InboxRequest, stored: S
 }
 
 /** The time at which a request counts against deadlines: when it was made, even if no replica was up to apply it. */
-export function timeOfRequest({ now }: RunRow, [ticket]: StartOrder): number {
-  return isClockFaked() ? now : Math.min(now, ticket / 1_000)
+export function timeOfRequest({ now }: RunRow, order: StartOrder): number {
+  return isClockFaked() ? now : Math.min(now, unpackOrder(order).at / 1_000)
 }
 
 /** Keeps a wait from timing out before its run's requests are applied. */

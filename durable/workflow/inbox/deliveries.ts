@@ -6,6 +6,7 @@ import type { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { startRealTimer } from '../../../node/scopes/clock.ts'
 import { kinds } from '../../kind/kind.ts'
 import { isAnswer } from '../../kind/protocol.ts'
+import { packOrder } from '../../kind/start-order.ts'
 import { actorPauseMs } from '../../routing/retry-policy.ts'
 import { splitPath } from '../../store/format.ts'
 import type { StoredInbox } from '../../store/inbox.ts'
@@ -69,13 +70,15 @@ export class Deliveries {
       areaLog('store').error(`a transaction's request to ${describeRun(ref)} is dropped, because ${error.message}`)
       await this.#options.stored.drop(delivery.request)
       // The next start would otherwise wait for it.
-      this.#options.host.queueOf(ref.kind).report(['passed', [ticketOf(delivery.request), delivery.after]])
+      this.#options.host
+        .queueOf(ref.kind)
+        .report(['passed', packOrder({ at: ticketOf(delivery.request), previous: delivery.after })])
     }
   }
 
   async #apply(ref: RunRef, { request, after }: Delivery): Promise<void> {
     const { scope, calls, clock } = this.#options
-    const args = [await readRequest(ref.kind, request), [ticketOf(request), after]]
+    const args = [await readRequest(ref.kind, request), packOrder({ at: ticketOf(request), previous: after })]
     const call = { ...ref, name: '$request', args, callId: '', lastRun: 0, chain: [], timer: request }
     for (let refusals = 0; ; refusals++) {
       if (clock.isInDoubt) await clock.settle()

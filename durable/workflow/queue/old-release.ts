@@ -10,6 +10,7 @@ import type { Self } from '../../kind/entity-types.ts'
 import { ENTITY_POLL_MS } from '../../kind/protocol.ts'
 import { QUEUE_PREFIX } from '../../kind/run-names.ts'
 import { pathOf, splitPath } from '../../store/format.ts'
+import { listPages } from '../../store/paging.ts'
 import { storeTask } from '../../store/retry-log.ts'
 import { newId } from '../../transaction/turn.ts'
 import { refOf } from '../format/local-calls.ts'
@@ -109,8 +110,7 @@ export class TenantFences {
 
 /** @throws StoreFailed */
 export async function* tenantsWithRow({ store, kind }: QueueContext): AsyncGenerator<string, void> {
-  const prefix = pathOf(kind().name, QUEUE_PREFIX)
-  for (let rows = await store.list(prefix); rows.length > 0; rows = await store.list(prefix, rows.at(-1)!.path))
+  for await (const rows of listPages(store, pathOf(kind().name, QUEUE_PREFIX)))
     yield* rows.map(({ path }) => splitPath(path).key).filter(isTenantKey)
 }
 

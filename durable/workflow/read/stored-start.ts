@@ -2,6 +2,7 @@
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import type { Origin, StartMode } from '../../kind/run-requests.ts'
 import { hasEnded } from '../../kind/run-state.ts'
+import { unpackOrder } from '../../kind/start-order.ts'
 import { duePages } from '../../store/paging.ts'
 import { fromBytes, SEND_PREFIX } from '../../store/format.ts'
 import { isRequest, REQUEST_ID } from '../../store/inbox.ts'
@@ -48,7 +49,11 @@ function startOfSend({ name, body, due }: StoredTimer): StoredStart | undefined 
   const call = name.startsWith(SEND_PREFIX) ? tryUnpackCall(fromBytes(body)) : undefined
   if (call?.name !== '$begin' && call?.name !== '$beginWith') return undefined
   const [args, { order }, mode] = call.args as [unknown[], Origin, StartMode?]
-  return { args, replaces: mode?.replace === true, at: order === undefined ? due : Math.floor(order[0] / 1_000) }
+  return {
+    args,
+    replaces: mode?.replace === true,
+    at: order === undefined ? due : Math.floor(unpackOrder(order).at / 1_000),
+  }
 }
 
 function startOfRequest(timer: StoredTimer): StoredStart | undefined {
