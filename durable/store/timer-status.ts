@@ -8,7 +8,7 @@
 //   running    its time         '[running at PEER/INC until TIME] ' and the last failure
 //   parked     1 January 9999   the last failure
 //   page       1 ms later       nothing
-import { isLackedCodeText } from './lacked-code.ts'
+import { isLackedCodeText } from './missing-code.ts'
 import type { TimerEntry } from './store.ts'
 
 const PARKED_DUE = Date.UTC(9999, 0, 1)

@@ -4,7 +4,7 @@ import type { Operation } from '../../durable/workflow/format/operation-types.ts
 import { assignmentOf } from '../../durable/workflow/row/recovery.ts'
 import { driverOf } from '../../durable/workflow/format/run.ts'
 import type { StepCalls } from '../../durable/workflow/replay/step-calls.ts'
-import type { StepCode } from '../../durable/workflow/replay/step.ts'
+import type { StepCode } from '../../durable/workflow/replay/step-attempt.ts'
 import type { HookedDriver } from '../../durable/workflow/driver/test-hooks.ts'
 import { Turn } from '../../durable/transaction/turn.ts'
 import type { WorkflowFaultKind } from './check-options.ts'

@@ -8,7 +8,7 @@ import type { Operation, StepOperation } from '../../durable/workflow/format/ope
 import { newRun, type Run } from '../../durable/workflow/format/run.ts'
 import type { TreeRow } from '../../durable/workflow/format/tree-rows.ts'
 import { readTree } from '../../durable/workflow/read/read-tree.ts'
-import type { StepCode } from '../../durable/workflow/replay/step.ts'
+import type { StepCode } from '../../durable/workflow/replay/step-attempt.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { visible } from '../../node/actor/safe-text.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'

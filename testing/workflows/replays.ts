@@ -4,7 +4,7 @@ import { hasEnded } from '../../durable/kind/run-state.ts'
 import type { LocalCalls, RunRef } from '../../durable/workflow/format/local-calls.ts'
 import type { Operation, StepOperation } from '../../durable/workflow/format/operation-types.ts'
 import type { Run } from '../../durable/workflow/format/run.ts'
-import type { StepCode } from '../../durable/workflow/replay/step.ts'
+import type { StepCode } from '../../durable/workflow/replay/step-attempt.ts'
 import { type HookedDriver, type TestHooks, testHooks } from '../../durable/workflow/driver/test-hooks.ts'
 
 /**

@@ -9,7 +9,7 @@ import type { StepOperation, StepResult } from '../format/operation-types.ts'
 import { mayBegin } from '../row/operations.ts'
 import { type Run, waitsOf } from '../format/run.ts'
 import { hasFailed, type GroupStep, type StepGroup } from '../replay/step-group.ts'
-import { StepAttempt, type StepCode, type StepContext } from '../replay/step.ts'
+import { StepAttempt, type StepCode, type StepContext } from '../replay/step-attempt.ts'
 import type { DeferredStep } from './pending-commit.ts'
 
 /** The steps of one run that run at once. The others wait for their turn. @limit Workflows */

@@ -2,7 +2,7 @@
 import type { LocalCalls, RunRef } from '../format/local-calls.ts'
 import type { Operation, StepOperation } from '../format/operation-types.ts'
 import type { Run } from '../format/run.ts'
-import type { StepCode } from '../replay/step.ts'
+import type { StepCode } from '../replay/step-attempt.ts'
 
 export interface HookedDriver {
   readonly ref: RunRef

@@ -16,7 +16,7 @@ import { afterMicrotasks, type PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
 import { type Run, RUN_SCOPE } from '../format/run.ts'
 import type { GroupStep, StepGroup } from './step-group.ts'
-import type { StepCode } from './step.ts'
+import type { StepCode } from './step-attempt.ts'
 import { RACE_CURE, Steps } from './steps.ts'
 
 const OVERLAP_CURE =

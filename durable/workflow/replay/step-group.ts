@@ -23,7 +23,7 @@ import type { OperationResult } from '../format/journal.ts'
 import type { StepOperation } from '../format/operation-types.ts'
 import { type GroupMark, RUN_SCOPE } from '../format/run.ts'
 import type { Replay } from './replay.ts'
-import type { StepCode } from './step.ts'
+import type { StepCode } from './step-attempt.ts'
 
 type Phase = 'opened' | 'yielding' | 'aligning' | 'gathering' | 'matching' | 'running' | 'answering'
 type LaterPhase = Exclude<Phase, 'opened'>

@@ -10,7 +10,7 @@ import type { Journal, OperationResult } from '../format/journal.ts'
 import type { Finish, Operation } from '../format/operation-types.ts'
 import type { OpenNursery, Outcome } from '../format/run.ts'
 import { type Effects, never, type Observer } from '../replay/effects.ts'
-import { Execution } from '../replay/flow.ts'
+import { Execution } from '../replay/execution.ts'
 import type { RunView } from './draft.ts'
 
 /** The time for each replay by which a retry finds out what to repeat. @limit Internal */

@@ -1,6 +1,6 @@
 // Released builds write and read these columns in the same store.
 import { expect, test } from 'vitest'
-import { lackedFunctionText, lackedMigrationText } from '../../../durable/store/lacked-code.ts'
+import { lackedFunctionText, lackedMigrationText } from '../../../durable/store/missing-code.ts'
 import { countedFailureText, readTimer, type TimerStatus, withStatus } from '../../../durable/store/timer-status.ts'
 
 const FUNCTION = "NotExposed: 'shop.cart' has no function 'expire': give it one, or clear the timer"

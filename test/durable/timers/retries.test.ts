@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { replicaState } from '../../../durable/replica/replica-state.ts'
-import { lackedFunctionText } from '../../../durable/store/lacked-code.ts'
+import { lackedFunctionText } from '../../../durable/store/missing-code.ts'
 import { sleep, StoreFailed } from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { fakeClock } from '../../../testing/index.ts'

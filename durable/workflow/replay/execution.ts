@@ -28,7 +28,7 @@ import { Replay } from './replay.ts'
 import { type Outcome, type Run, RUN_SCOPE } from '../format/run.ts'
 import { Sequencer } from './sequencer.ts'
 import { checkWhole, toSend } from '../format/to-send.ts'
-import { readStep } from './step.ts'
+import { readStep } from './step-attempt.ts'
 
 const WHOLE_RUN: Surroundings = { nurseries: [], scopes: [RUN_SCOPE] }
 
