@@ -121,14 +121,14 @@ export class EntityClient {
     const send = (startOrder?: StartOrder): Promise<unknown> =>
       this.call(target, { name, args, parent, id, step, starter, startOrder }, options)
     const call = starter === undefined ? send : (): Promise<unknown> => starter.inOrder(send)
-    return requests === undefined ? call() : requests.outlast(call, id !== undefined && mayWait(options))
+    return requests === undefined ? call() : requests.retryThroughOutage(call, id !== undefined && mayWait(options))
   }
 
   read(kind: string, key: string, options: Options): Promise<unknown> {
     this.testHooks?.onRead(kind, key)
     const requests = Turn.current()?.of.step
     const read = (): Promise<unknown> => this.#readAnyRelease(kind, key, options)
-    return requests === undefined ? read() : requests.outlast(read, mayWait(options))
+    return requests === undefined ? read() : requests.retryThroughOutage(read, mayWait(options))
   }
 
   /** Counts as a nested call of the running function, if any, until the returned function is called. */
@@ -428,7 +428,7 @@ function mayWait({ timeoutMs, signals }: Options): boolean {
 function idOfEnvelope({ id, parent, step }: CallRequest, options: Options, expires: number): Envelope[5] {
   if (id === undefined) return null
   const sentAt = expires - (options.timeoutMs ?? ENTITY_CALL_MS)
-  const wanted = options.id === undefined ? parent!.of.lastRun : sentAt + IDEMPOTENT_MS
+  const wanted = options.id === undefined ? parent!.of.rerunsUntil : sentAt + IDEMPOTENT_MS
   // The parent may have begun before the clock was set back.
   const idExpires = Math.max(expires, Math.ceil(Math.min(wanted, sentAt + 2 * IDEMPOTENT_MS)))
   return step === undefined ? [id, idExpires] : [id, idExpires, step]

@@ -38,7 +38,7 @@ export function isStartOrder(sent: unknown): sent is StartOrder {
 let lastMicros = 0
 
 /** Microseconds since 1970, which never repeat in one process. Milliseconds would not order quick starts on two replicas. */
-export function nextTicket(now: number): number {
+export function uniqueMicros(now: number): number {
   const precise = performance.timeOrigin + performance.now()
   const micros = Math.floor(1_000 * (Math.abs(precise - now) < 2 ? precise : now))
   // A fake clock stands still, so this counts on. It follows a large step back, such as to the next test's clock.
@@ -63,7 +63,7 @@ export class CallChain {
 
   async append(call: (order: StartOrder) => Promise<unknown>): Promise<unknown> {
     const previous = this.#previous()
-    const start: CalledStart = { at: nextTicket(wallTime()), awaitedUntil: Infinity, hasFailed: false, previous }
+    const start: CalledStart = { at: uniqueMicros(wallTime()), awaitedUntil: Infinity, hasFailed: false, previous }
     this.#last = start
     try {
       const result = await call(packOrder({ at: start.at, previous: previous?.at }))
@@ -91,7 +91,7 @@ export class StoredChain {
   readonly #duplicates = new Map<number, number | undefined>()
 
   timesOf(workflow: string, ofCall: StartOrder | undefined, now: number): StartTimes {
-    const given: StartTimes = ofCall === undefined ? { at: nextTicket(now) } : unpackOrder(ofCall)
+    const given: StartTimes = ofCall === undefined ? { at: uniqueMicros(now) } : unpackOrder(ofCall)
     const previous = given.previous ?? this.#last.get(workflow)
     const followsDuplicate = previous !== undefined && this.#duplicates.has(previous)
     return { at: given.at, previous: followsDuplicate ? this.#duplicates.get(previous) : previous }
@@ -126,7 +126,7 @@ export function orderOfSend(order: StartOrder, now: number): StartOrder {
 
 /** When a start was made. A caller whose clock is ahead cannot put that in the future. */
 export function requestedAtMicros(order: StartOrder | undefined, now: number): number {
-  return Math.min(order === undefined ? Infinity : unpackOrder(order).at, nextTicket(now))
+  return Math.min(order === undefined ? Infinity : unpackOrder(order).at, uniqueMicros(now))
 }
 
 /** A delayed start is sorted by the end of its delay, and waits for no other start. */

@@ -34,7 +34,7 @@ import { Liveness } from '../routing/liveness.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { hasStore, storeGroupOf, storeIdOf } from '../routing/store-group.ts'
 import { escapeText, pathOf, splitPath, storedText } from '../store/format.ts'
-import { isMarked } from '../store/holds.ts'
+import { isHeldRevision } from '../store/holds.ts'
 import type { StoreSchema } from '../store/migrations.ts'
 import type { Store, StoredRow, StoreWrite } from '../store/store.ts'
 import { readNews } from '../timers/notices.ts'
@@ -131,7 +131,7 @@ export class Replica {
       store,
       committed: (write, sentAt, run) => {
         // A hold changes only the revision.
-        if (write.rev !== write.base && !isMarked(write.rev)) this.#onCommit(write, sentAt, run)
+        if (write.rev !== write.base && !isHeldRevision(write.rev)) this.#onCommit(write, sentAt, run)
         this.#timers.onCommit(write)
       },
       refused: (write, refusal) => this.#runs?.onRefusal(write, refusal),
@@ -161,7 +161,7 @@ export class Replica {
       catchUp: (work) => this.#runs?.catchUpBefore(work),
     })
     runtime.atEnd(async () => {
-      const last = [this.#calls.commits.idle(), this.#timers.idle(), this.#runs?.untilIdle()]
+      const last = [this.#calls.commits.idle(), this.#timers.idle(), Promise.resolve(this.#runs?.untilIdle())]
       await waitAtMost(LAST_COMMIT_MS, Promise.all(last))
       await waitAtMost(LAST_HEARTBEAT_MS, this.#endHeartbeat())
       await store[Symbol.asyncDispose]()
@@ -218,10 +218,10 @@ export class Replica {
   async call(kind: Kind, name: string, envelope: readonly unknown[], args: readonly unknown[]): Promise<Reply> {
     checkEnvelope(envelope)
     const call = callOf(kind, name, envelope, args, currentUser())
-    const { key, user, lastRun, isRepeat, receipt } = call
+    const { key, user, rerunsUntil, isRepeat, receipt } = call
     setServedKey(key)
     const { purger } = this.#replicaStore
-    const unreadable = lastRun > purger.now() + MAX_EXPIRY_MS ? await this.#checkLateExpiry(lastRun) : undefined
+    const unreadable = rerunsUntil > purger.now() + MAX_EXPIRY_MS ? await this.#checkLateExpiry(rerunsUntil) : undefined
     if (unreadable !== undefined) return unreadable
     const { counts, mismatch } = this.#served.get(kind.name)!
     counts.called(key)

@@ -12,10 +12,10 @@ const MODULUS = 1_024
 /** A random revision never returns, as a counter would after a delete or a restore. */
 export function newRevision(): number {
   const revision = 1 + Math.floor(Math.random() * 2 ** 52)
-  return isMarked(revision) ? revision - 1 : revision
+  return isHeldRevision(revision) ? revision - 1 : revision
 }
 
-export function isMarked(revision: number): boolean {
+export function isHeldRevision(revision: number): boolean {
   return revision % MODULUS === MARK
 }
 
@@ -31,7 +31,7 @@ export async function findHolder(
   path: string,
   revision: number,
 ): Promise<TimerEntry | undefined> {
-  if (!isMarked(revision)) return undefined
+  if (!isHeldRevision(revision)) return undefined
   const { receipt } = await load({ path, id: receiptId(revision), skipsState: true })
   if (receipt === undefined) return undefined
   return (await load({ path, timer: new TextDecoder().decode(receipt), skipsState: true })).timer

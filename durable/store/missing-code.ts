@@ -3,17 +3,17 @@
 
 const LACKED_CODE = /^the state of "|^the arguments for "|^NotExposed: '[\w.-]+' has no function '/
 
-export function lackedFunctionText(kind: string, name: string): string {
+export function missingFunctionText(kind: string, name: string): string {
   return `NotExposed: '${kind}' has no function '${name}': give it one, or clear the timer`
 }
 
 /** @param version the row's @param migrations those that the replica has */
-export function lackedMigrationText(path: string, version: number, migrations: number): string {
+export function missingMigrationText(path: string, version: number, migrations: number): string {
   return `the state of ${JSON.stringify(path)} has version ${version}, but this code has migrations up to ${migrations}: run the newer code`
 }
 
 /** Releases before 0.5.0 store no version of arguments, and so do not know this text. */
-export function lackedArgumentsText(name: string, version: number, migrations: number): string {
+export function missingArgumentsText(name: string, version: number, migrations: number): string {
   return `the arguments for ${JSON.stringify(name)} have version ${version}, but this code has migrations up to ${migrations}: run the newer code`
 }
 

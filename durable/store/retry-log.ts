@@ -20,7 +20,7 @@ export class RetryLog {
   }
 
   /** @param what the work, such as "reading a timer" */
-  note(what: string, error: unknown): void {
+  report(what: string, error: unknown): void {
     if (this.#scope.cancelled) return
     if (error instanceof StoreFailed || this.#causes.admit(error)) logRetry(what, error)
   }

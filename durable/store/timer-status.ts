@@ -3,7 +3,7 @@
 //
 //   status     due              error
 //   due        its time         the last failure, or nothing
-//   lacksCode  its time         a text of lacked-code.ts
+//   lacksCode  its time         a text of missing-code.ts
 //   givenUp    its time         '[given up] ' and the last failure
 //   running    its time         '[running at PEER/INC until TIME] ' and the last failure
 //   parked     1 January 9999   the last failure

@@ -149,7 +149,7 @@ export class AttemptRecorder {
     try {
       return (await this.#context.swaps.swap(from, to)) || (await this.#swapOverwritten(work, to))
     } catch (error) {
-      this.#context.retryLog.note(`recording an attempt of ${JSON.stringify(from.path)}`, error)
+      this.#context.retryLog.report(`recording an attempt of ${JSON.stringify(from.path)}`, error)
       return undefined
     }
   }

@@ -133,7 +133,7 @@ export class Attempt {
       const isClaimed = await this.#context.swaps.swap(work.timer, claim, expectedBody)
       this.#state = isClaimed ? { type: 'claimed', claim, body, sentAt } : { type: 'gone' }
     } catch (error) {
-      this.#context.retryLog.note('claiming a timer', error)
+      this.#context.retryLog.report('claiming a timer', error)
       this.#state = { type: 'refused', refusal: storeRefusal(error), claim }
     }
   }
@@ -216,9 +216,9 @@ export class Attempt {
   #callOf(timer: TimerEntry, body: string): Call {
     const { key, functionName: name } = this.work
     const { path, id: callId } = timer
-    const lastRun = this.#context.receiptTime() + IDEMPOTENT_MS
+    const rerunsUntil = this.#context.receiptTime() + IDEMPOTENT_MS
     const args = currentArguments(this.work, body)
-    return { kind: kindOf(this.work), key, path, name, args, callId, lastRun, chain: [], timer }
+    return { kind: kindOf(this.work), key, path, name, args, callId, rerunsUntil, chain: [], timer }
   }
 
   #resultOfError(scope: CallScope, error: unknown, claim: TimerEntry): AttemptResult {

@@ -73,7 +73,7 @@ export class KeyRunner {
     try {
       await this.#advance(work)
     } catch (error) {
-      this.#context.retryLog.note(`running the timers of ${JSON.stringify(this.#queue.path)}`, error)
+      this.#context.retryLog.report(`running the timers of ${JSON.stringify(this.#queue.path)}`, error)
       await this.#pause(ENTITY_POLL_MS)
     }
   }

@@ -6,7 +6,7 @@ import { isError } from '../../node/errors/is-error.ts'
 import { placeInProgram } from '../../node/errors/stack-place.ts'
 import type { Kind } from '../kind/kind.ts'
 import type { Refusal } from '../kind/protocol.ts'
-import { lackedArgumentsText, lackedFunctionText, lackedMigrationText } from '../store/missing-code.ts'
+import { missingArgumentsText, missingFunctionText, missingMigrationText } from '../store/missing-code.ts'
 import { StoreFailed, type TimerEntry } from '../store/store.ts'
 import { countedFailureText, readTimer, withStatus } from '../store/timer-status.ts'
 import { defaultDelayMs, retryDelayMs } from './retry-delay.ts'
@@ -64,14 +64,14 @@ export function crashFailure(replica: string, { why }: Cancelled): Failure {
 export function findMissingCode(work: Work): Failure | undefined {
   const { functions, migrations } = kindOf(work)
   const { kind, functionName, version } = work
-  if (!functions.has(functionName)) return { code: 'MISSING_CODE', text: lackedFunctionText(kind, functionName) }
+  if (!functions.has(functionName)) return { code: 'MISSING_CODE', text: missingFunctionText(kind, functionName) }
   if (version <= migrations.length) return undefined
-  return { code: 'MISSING_CODE', text: lackedArgumentsText(functionName, version, migrations.length) }
+  return { code: 'MISSING_CODE', text: missingArgumentsText(functionName, version, migrations.length) }
 }
 
 /** @param version the row's version */
 export function missingMigration({ migrations }: Kind, path: string, version: number): Failure {
-  return { code: 'MISSING_CODE', text: lackedMigrationText(path, version, migrations.length) }
+  return { code: 'MISSING_CODE', text: missingMigrationText(path, version, migrations.length) }
 }
 
 /** The failures that count against `attempts`. Waiting for the right code must not use them up. */

@@ -161,7 +161,7 @@ export class TimerTurns {
       await this.#loadBodies(attempts)
       return activation.row!.state !== undefined || (await this.#createRow(activation, first))
     } catch (error) {
-      this.#context.retryLog.note(`loading ${JSON.stringify(activation.path)} for a timer`, error)
+      this.#context.retryLog.report(`loading ${JSON.stringify(activation.path)} for a timer`, error)
       first.abandon({ type: 'refused', refusal: storeRefusal(error) })
       return false
     }

@@ -116,7 +116,7 @@ export class Timers {
   /** Takes a timer that was just stored. */
   offer(timer: FoundTimer): void {
     // After a failure, a later poll finds the timer again.
-    this.#route(timer)?.catch((error: unknown) => this.#context.retryLog.note('reading a timer', error))
+    this.#route(timer)?.catch((error: unknown) => this.#context.retryLog.report('reading a timer', error))
   }
 
   /** Serves `entityTimers`. The timers are checked against the store, so a peer cannot make one up. @throws StoreFailed */
@@ -227,7 +227,7 @@ export class Timers {
     const runner = new KeyRunner(this.#context, queue)
     void outsideScopes(() => this.#runtime.scope.run(async () => await runner.run()))
       .catch((error: unknown) =>
-        this.#context.retryLog.note(`running the timers of ${JSON.stringify(queue.path)}`, error),
+        this.#context.retryLog.report(`running the timers of ${JSON.stringify(queue.path)}`, error),
       )
       .finally(() => this.#idle.notify())
   }

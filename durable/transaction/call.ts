@@ -55,12 +55,12 @@ export function callOf(
   const [key, roundId, round, expires, isRepeat, withId, chain] =
     user === undefined ? envelope : forUser(envelope, user)
   const path = pathOf(kind.name, key)
-  const lastRun = Math.max(expires, withId?.[1] ?? 0)
+  const rerunsUntil = Math.max(expires, withId?.[1] ?? 0)
   // A receipt belongs to one key, function and user, so a caller can read only results that it could have asked for.
   const owner = user === undefined ? '' : 'u'
   const receipt = { id: `${owner}c${roundId}.${round}#${name}`, expires }
   const idReceipt = withId
-    ? { id: `${owner}i${storedText(withId[0], 'id', MAX_ENTITY_ID_BYTES)}#${name}`, expires: lastRun }
+    ? { id: `${owner}i${storedText(withId[0], 'id', MAX_ENTITY_ID_BYTES)}#${name}`, expires: rerunsUntil }
     : undefined
   const callId = withId?.[0] ?? roundId
   const order = envelope[7] && orderOf(envelope[7], user)
@@ -74,7 +74,7 @@ export function callOf(
     args,
     user,
     callId,
-    lastRun,
+    rerunsUntil,
     chain,
     receipt,
     idReceipt,

@@ -5,7 +5,7 @@ import { startRealTimer } from '../../node/scopes/clock.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import type { Kind } from '../kind/kind.ts'
 import { isAnswer, type Refusal, type Reply } from '../kind/protocol.ts'
-import { findHolder, isMarked } from '../store/holds.ts'
+import { findHolder, isHeldRevision } from '../store/holds.ts'
 import type { Store, StoredRow, StoreResult } from '../store/store.ts'
 import { readTimer, type TimerClaim } from '../store/timer-status.ts'
 import { Activation, type CommitListener, Commits, Loads, STALE, storeRefusal } from './batches.ts'
@@ -113,7 +113,7 @@ export class Calls {
   /** Caches a row that a query has found, and that a call is about to need. */
   prefetch(row: StoredRow): void {
     const { path, rev } = row
-    if (!this.active.has(path) && !isMarked(rev)) this.cache.put(path, this.cache.take(path) ?? rowOf(row))
+    if (!this.active.has(path) && !isHeldRevision(rev)) this.cache.put(path, this.cache.take(path) ?? rowOf(row))
   }
 
   /** The changes that only store a row again, which gives it a new revision. */
@@ -225,7 +225,7 @@ export class Calls {
     let found: Found
     try {
       found = await untilCancelled(scope, this.#read(call, knownRev))
-      if (isMarked(found[1].rev)) found = await this.#readUntilFree(call, found, knownRev, scope)
+      if (isHeldRevision(found[1].rev)) found = await this.#readUntilFree(call, found, knownRev, scope)
     } catch (error) {
       scope.throwIfCancelled()
       return storeRefusal(error)

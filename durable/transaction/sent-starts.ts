@@ -1,7 +1,7 @@
 import { evictOldest } from '../../node/async/bounded.ts'
 import { kinds } from '../kind/kind.ts'
 import type { StartMode, StartOrder } from '../kind/run-requests.ts'
-import { nextTicket, packOrder } from '../kind/start-order.ts'
+import { uniqueMicros, packOrder } from '../kind/start-order.ts'
 import type { Row } from './cache.ts'
 
 /** The rows whose last starts a replica remembers. A forgotten row's next start names no previous start. */
@@ -33,8 +33,8 @@ export class SentStarts {
 
   /** The next start's order. Without `limits`, only a start with options has an order, whose time `delayMs` and `replace` use. */
   next(workflow: string, mode: StartMode | undefined, now: number): StartOrder | undefined {
-    if (kinds.get(workflow)?.workflow?.limits === undefined) return mode && packOrder({ at: nextTicket(now) })
-    const times = { at: nextTicket(now), previous: this.#last.get(workflow) }
+    if (kinds.get(workflow)?.workflow?.limits === undefined) return mode && packOrder({ at: uniqueMicros(now) })
+    const times = { at: uniqueMicros(now), previous: this.#last.get(workflow) }
     this.#last.set(workflow, times.at)
     return packOrder(times)
   }

@@ -15,7 +15,7 @@ import {
   type StartOrder,
 } from '../kind/run-requests.ts'
 import { startCall } from '../kind/start-options.ts'
-import { nextTicket } from '../kind/start-order.ts'
+import { uniqueMicros } from '../kind/start-order.ts'
 import type { WorkflowRun } from '../kind/workflow-types.ts'
 import {
   MAX_STATE_BYTES,
@@ -162,7 +162,7 @@ export class Transaction implements Self<unknown> {
       by: `the entity '${this.#kind.name}'`,
       why: `the run ${JSON.stringify(key)} of ${workflow} was cancelled`,
     }
-    const args: Parameters<RunRequests['$stop']> = ['cancel', reason, undefined, nextTicket(this.now)]
+    const args: Parameters<RunRequests['$stop']> = ['cancel', reason, undefined, uniqueMicros(this.now)]
     this.sendTo(workflow, key, { name: '$stop', args, version: 0 })
   }
 

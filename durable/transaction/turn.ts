@@ -22,7 +22,7 @@ export interface TurnCall {
   /** The same each time that the function runs for this call. */
   readonly callId: string
   /** Until when the function may run again for this call, in milliseconds since 1970. */
-  readonly lastRun: number
+  readonly rerunsUntil: number
   /** The paths that the outer calls of a nested call have locked. */
   readonly chain: readonly string[]
   /** Set if the function is a workflow's step. */
@@ -37,7 +37,7 @@ export interface StepRequests {
   /** Warns that an earlier attempt of the step has made a different call in this call's place. */
   warnOfOtherCall(functionId: string): void
   /** Makes a request, and repeats it while the store is down if `mayRepeat`. Either way the outage uses no attempt. */
-  outlast<T>(request: () => Promise<T>, mayRepeat: boolean): Promise<T>
+  retryThroughOutage<T>(request: () => Promise<T>, mayRepeat: boolean): Promise<T>
 }
 
 /** One run of an entity's function, and the scope that it runs in. */

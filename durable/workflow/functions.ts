@@ -33,7 +33,7 @@ const OF_RUNS: Handlers<RunRow, RunMessages> = {
   $begin: starts.begin,
   $beginWith: asSend(starts.begin),
   $request: applyRequest,
-  $succeed: starts.succeed,
+  $succeed: starts.startSuccessor,
   $stop: asSend(requests.stop),
   $tell: requests.stopChildren,
   $childEnded: requests.childEnded,

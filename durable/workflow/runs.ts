@@ -195,14 +195,14 @@ export class Runs implements RunHost {
     queue.worker.forgetIfInactive(path)
     if (code !== 'STALE') queue.resyncSoon()
     else if (base !== 0 && !this.isActive(path))
-      this.#askDriverToYield(ref).catch((error: unknown) => this.#log.note('reading a run', error))
+      this.#askDriverToYield(ref).catch((error: unknown) => this.#log.report('reading a run', error))
   }
 
   /** Reacts to the notice that a row was changed elsewhere. */
   onChange(path: string): void {
     const ref = this.#refOf(path)
     // A poll or the run's timer makes up for a failure.
-    if (ref !== undefined) this.drivers.refresh(ref).catch((error: unknown) => this.#log.note('reading a run', error))
+    if (ref !== undefined) this.drivers.refresh(ref).catch((error: unknown) => this.#log.report('reading a run', error))
   }
 
   /** Serves `$follow`. */
@@ -242,7 +242,7 @@ export class Runs implements RunHost {
     // The run's timer makes up for a failure.
     this.#sweeper
       .takeOverIfLost(refOf(kind, key), assignment)
-      .catch((error: unknown) => this.#log.note('taking over a run', error))
+      .catch((error: unknown) => this.#log.report('taking over a run', error))
   }
 
   isActive(path: string): boolean {

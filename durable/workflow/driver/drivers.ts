@@ -180,7 +180,7 @@ export class Drivers {
       if (driver.isAssigned) await this.#handOver(driver)
     } catch (error) {
       // The run's timer checks it later.
-      this.#log.note(`passing on the run ${JSON.stringify(driver.ref.path)}`, error)
+      this.#log.report(`passing on the run ${JSON.stringify(driver.ref.path)}`, error)
     }
     this.#handovers -= 1
     this.#changed.notify()

@@ -12,7 +12,7 @@ import type { Drivers } from './drivers.ts'
 import { describeRun, type LocalCalls, refOf, type RunRef } from '../format/local-calls.ts'
 import type { Assignment } from '../format/operation-types.ts'
 import { assignmentOf } from '../row/recovery.ts'
-import { waitsInVain } from '../format/changes.ts'
+import { waitsForRemoved } from '../format/changes.ts'
 import type { FoundRun, RunFinder } from '../format/run-finder.ts'
 import { driverOf, type Run } from '../format/run.ts'
 import { fieldsOf } from '../format/show-run.ts'
@@ -189,7 +189,7 @@ async function* findRemovedWaits(finder: RunFinder, kind: Kind): AsyncGenerator<
     )
     if (first === undefined) return
     group = fieldsOf(first.run)['group'] as string
-    if (waitsInVain(kind.workflow!, first.run))
+    if (waitsForRemoved(kind.workflow!, first.run))
       yield* finder.find(kind, { where: { group }, orderBy: { ticket: 'asc' } })
   }
 }

@@ -9,7 +9,7 @@ export function isRemoved({ removed }: Definition, id: string): boolean {
 }
 
 /** Whether a run waits in an operation that `changes` lists as removed. */
-export function waitsInVain(definition: Definition, run: Run): boolean {
+export function waitsForRemoved(definition: Definition, run: Run): boolean {
   return run.status === 'waiting' && !isDelayed(run) && isRemoved(definition, run.wait.id)
 }
 

@@ -24,12 +24,12 @@ export class ErrorPlaces {
     const site = this.#journal.operations.size <= TRACED_OPERATIONS ? new Error('an operation') : undefined
     this.site = site
     const promise = operation()
-    promise.catch((error: unknown) => this.note(error, placeOfError(site)))
+    promise.catch((error: unknown) => this.record(error, placeOfError(site)))
     return promise
   }
 
   /** Keeps the first place of an error, which is the innermost. */
-  note(error: unknown, place: string | undefined): void {
+  record(error: unknown, place: string | undefined): void {
     if (isObject(error) && !this.#places.has(error)) this.#places.set(error, place)
   }
 

@@ -74,7 +74,7 @@ export class LocalCalls {
     ...args: ArgumentsOf<Name>
   ): Promise<ResultOf<Name>> {
     const receipts = receipt && { receipt: { ...receipt, id: newId() }, idReceipt: receipt }
-    const call = { kind, key, path, name, args, callId: '', lastRun: 0, chain: [], ...receipts }
+    const call = { kind, key, path, name, args, callId: '', rerunsUntil: 0, chain: [], ...receipts }
     for (let refusals = 0; ; refusals++) {
       // After a jump of the clock, the commit's timers and sends would get a wrong time.
       if (this.#clock.isInDoubt) await this.#clock.settle()

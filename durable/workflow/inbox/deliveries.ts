@@ -79,7 +79,7 @@ export class Deliveries {
   async #apply(ref: RunRef, { request, after }: Delivery): Promise<void> {
     const { scope, calls, clock } = this.#options
     const args = [await readRequest(ref.kind, request), packOrder({ at: ticketOf(request), previous: after })]
-    const call = { ...ref, name: '$request', args, callId: '', lastRun: 0, chain: [], timer: request }
+    const call = { ...ref, name: '$request', args, callId: '', rerunsUntil: 0, chain: [], timer: request }
     for (let refusals = 0; ; refusals++) {
       if (clock.isInDoubt) await clock.settle()
       const reply = await calls.serve(call)

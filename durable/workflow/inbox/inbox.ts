@@ -163,7 +163,7 @@ export class Inbox {
       await this.#deliveries.deliver(path, deliveries)
       return true
     } catch (error) {
-      this.#log.note("applying a transaction's request", error)
+      this.#log.report("applying a transaction's request", error)
       return false
     }
   }

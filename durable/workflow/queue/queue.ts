@@ -240,7 +240,7 @@ export class Queue {
     // After a failure the dispatcher finds that the slot was not taken.
     this.#context.scope
       .runInStartContext(() => this.worker.take(take))
-      .catch((error: unknown) => this.#log.note('taking a slot', error))
+      .catch((error: unknown) => this.#log.report('taking a slot', error))
   }
 
   async #takeOverIfUsed(): Promise<number | void> {

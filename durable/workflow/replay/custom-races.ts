@@ -1,5 +1,5 @@
 // Finds races that are not made with the built-in `Promise.race` or `Promise.any`. Their steps need the order of their ends too.
-// Other joins keep the order of the calls, which release 0.6.0 can replay, and which survives a change into a loop.
+// Other combinators keep the order of the calls, which release 0.6.0 can replay, and which survives a change into a loop.
 import { isInPackage } from '../../../node/errors/stack-place.ts'
 import { isPending, type Watched } from './watched-promise.ts'
 
@@ -8,7 +8,7 @@ const RACE_FUNCTION = /(^p?|\.)(race|any|some|firstValueFrom)$/i
 /** The operators of RxJS show only in the names of their files. */
 const RACE_FILE = /[\\/]race\.js$/
 const ALL_FILE = /[\\/](forkJoin|combineLatest|zip|toArray)\.js$/
-/** Libraries' names for functions that wait for every branch. A join with any other name counts as a race. */
+/** Libraries' names for functions that wait for every branch. A combinator with any other name counts as a race. */
 const ALL_FUNCTION = /(^p?|\.)(all|settle|props|map|each|filter|parallel|awaitable$)/i
 
 /** Promises that the program or a library settles by hand, and the branches that may settle them. */
@@ -60,8 +60,8 @@ export class CustomRaces {
     this.#ofFiles.get(file)!.promises.push(promise)
   }
 
-  /** The steps so far belong to a built-in join, as when a hand-made timeout wraps a `Promise.all`. */
-  recordJoin(): void {
+  /** The steps so far belong to a built-in combinator, as when a hand-made timeout wraps a `Promise.all`. */
+  recordCombinator(): void {
     this.#current?.steps.clear()
   }
 

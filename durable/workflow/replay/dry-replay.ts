@@ -2,7 +2,7 @@
 import type { Kind } from '../../kind/kind.ts'
 import { nameOf, numberOf } from '../../kind/run-names.ts'
 import { pathOf } from '../../store/format.ts'
-import { describeNewWait, waitsInVain } from '../format/changes.ts'
+import { describeNewWait, waitsForRemoved } from '../format/changes.ts'
 import { type Effects, never } from './effects.ts'
 import { Execution } from './execution.ts'
 import { Journal, type LoadTimer, PageMissing } from '../format/journal.ts'
@@ -41,7 +41,7 @@ export async function dryReplay(
     async runSteps({ steps }) {
       const { added } = kind.workflow!
       const areAdded = steps.every(({ operation }) => numberOf(operation.id) === 1 && added.has(nameOf(operation.id)))
-      if (!areAdded || !waitsInVain(kind.workflow!, run)) return await fits()
+      if (!areAdded || !waitsForRemoved(kind.workflow!, run)) return await fits()
       isGuessing = true
       for (const step of steps) step.result ??= { value: ownCopyOf(added.get(nameOf(step.operation.id))) }
     },

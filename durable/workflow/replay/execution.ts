@@ -123,7 +123,7 @@ export class Execution {
       if (held !== undefined) await held
       result = await this.#sequencer.step({ ...operation, id: retriedId(id, retries) }, code, around)
     }
-    if (result.place !== undefined) this.#places.note(result.error, result.place)
+    if (result.place !== undefined) this.#places.record(result.error, result.place)
     return valueOf(result)
   }
 

@@ -44,10 +44,10 @@ export class PromiseWatch {
   readonly customRaces = new CustomRaces(() => this.#created.filter(isUnawaitedCall).length)
   /** The operations that the code has called since the last answer. */
   #called: Watched[] = []
-  /** The joins that have settled since the last answer. */
+  /** The combinators that have settled since the last answer. */
   #ended: Watched[] = []
   readonly #outerScope = currentScope()
-  readonly #joins = new Set<Watched>()
+  readonly #combinators = new Set<Watched>()
   readonly #rejections = new Map<Watched, unknown>()
   /** For each error, when a relay has last passed it on. */
   readonly #relayed = new Map<unknown, number>()
@@ -56,7 +56,7 @@ export class PromiseWatch {
   #created: Watched[] = []
   /** The inputs of each `Promise.all` that has rejected. */
   #orphans: Watched[] = []
-  #lastJoin: Watched | undefined
+  #lastCombinator: Watched | undefined
   #effects = 0
   #hasTick = false
   readonly #onLateRace: () => void
@@ -66,28 +66,28 @@ export class PromiseWatch {
     this.#onLateRace = onLateRace
   }
 
-  get hasOpenJoin(): boolean {
-    return this.#joins.size > 0
+  get hasOpenCombinator(): boolean {
+    return this.#combinators.size > 0
   }
 
   get isRacing(): boolean {
-    return this.customRaces.isOpen || this.#joins.values().some(({ role }) => role === 'race')
+    return this.customRaces.isOpen || this.#combinators.values().some(({ role }) => role === 'race')
   }
 
-  /** Whether a join has settled since the last answer. The running code may then be around the other branches. */
-  get followsJoin(): boolean {
+  /** Whether a combinator has settled since the last answer. The running code may then be around the other branches. */
+  get followsCombinator(): boolean {
     return this.#ended.length > 0
   }
 
-  /** Whether a join with unknown branches has settled since the last answer. */
-  get followsUnknownJoin(): boolean {
+  /** Whether a combinator with unknown branches has settled since the last answer. */
+  get followsUnknownCombinator(): boolean {
     return this.#ended.some(({ role }) => role !== 'all')
   }
 
-  /** Whether a join is open, and no `Promise.all` has left a branch behind. */
+  /** Whether a combinator is open, and no `Promise.all` has left a branch behind. */
   get awaitsAllBranches(): boolean {
     this.#orphans = this.#orphans.filter(isPending)
-    return this.hasOpenJoin && this.#orphans.length === 0
+    return this.hasOpenCombinator && this.#orphans.length === 0
   }
 
   /** The races that the last answer has decided. */
@@ -134,7 +134,7 @@ export class PromiseWatch {
 
   /** Runs an effect, which never rejects. @param isStep keeps the hooks on if a timer may wake a branch meanwhile */
   pauseFor<T>(effect: () => Promise<T>, isStep: boolean): Promise<T> {
-    if (isStep && this.#joins.values().some(({ role }) => role === 'custom')) return this.outside(effect)
+    if (isStep && this.#combinators.values().some(({ role }) => role === 'custom')) return this.outside(effect)
     this.#effects += 1
     if (!this.#hasTick) this.#deactivate()
     return this.outside(async () => {
@@ -181,7 +181,7 @@ export class PromiseWatch {
       this.#created.push(parent)
       this.#scheduleTick()
     }
-    if (!this.#joins.delete(one)) return
+    if (!this.#combinators.delete(one)) return
     this.#ended.push(one)
     if (role !== 'all' || !inputs!.some(isPending)) return
     this.#orphans = this.#orphans.concat(inputs!)
@@ -194,12 +194,12 @@ export class PromiseWatch {
     const one: Watched = { promise, onSettled: this.#settle, role, origin, parent, inputs, handlers: 0, settledAt: 0 }
     Records.add(one)
     this.#created.push(one)
-    if (inputs !== undefined || role === 'custom') this.#joins.add(one)
+    if (inputs !== undefined || role === 'custom') this.#combinators.add(one)
     if (role === 'custom') this.customRaces.recordConstructed(one, callersOf(PromiseWatch.#onInit, 2))
-    if (inputs !== undefined) this.customRaces.recordJoin()
-    // A built-in join handles its inputs right after its creation.
-    if (parent === undefined || parent === this.#lastJoin) this.#lastJoin = inputs && one
-    else if (this.#lastJoin !== undefined) this.#addInput(this.#lastJoin, parent)
+    if (inputs !== undefined) this.customRaces.recordCombinator()
+    // A built-in combinator handles its inputs right after its creation.
+    if (parent === undefined || parent === this.#lastCombinator) this.#lastCombinator = inputs && one
+    else if (this.#lastCombinator !== undefined) this.#addInput(this.#lastCombinator, parent)
     else this.#findCustomRace(parent, one)
     this.#scheduleTick()
   }
@@ -211,9 +211,10 @@ export class PromiseWatch {
     this.customRaces.recordHandler(handled, callersOf(PromiseWatch.#onInit, RACE_FRAMES), chain)
   }
 
-  #addInput(join: Watched, input: Watched): void {
-    const { role, inputs } = join
-    if (role === 'race' && isPending(join) && isUnusedResult(input) && inputs!.some(isUnusedResult)) this.#onLateRace()
+  #addInput(combinator: Watched, input: Watched): void {
+    const { role, inputs } = combinator
+    if (role === 'race' && isPending(combinator) && isUnusedResult(input) && inputs!.some(isUnusedResult))
+      this.#onLateRace()
     inputs!.push(input)
   }
 
@@ -252,7 +253,7 @@ export class PromiseWatch {
 
   /**
    * Gives a handler to each new promise that has none, because its rejection would end the process. A relay gets one too, and so
-   * does a join that a timer may settle while the hooks are off. A second handler on the others would end async stack traces.
+   * does a combinator that a timer may settle while the hooks are off. A second handler on the others would end async stack traces.
    */
   #catchRejections(): void {
     for (const one of this.#created.splice(0)) {

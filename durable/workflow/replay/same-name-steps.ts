@@ -30,7 +30,7 @@ export class SameNameSteps {
 
   /** Judges a step while the code calls it. @param isBesideStep whether another step is open */
   check(name: string, id: string, stored: OperationResult | undefined, isBesideStep: boolean): Verdict {
-    const hasBranches = isBesideStep || this.#watch.hasOpenJoin
+    const hasBranches = isBesideStep || this.#watch.hasOpenCombinator
     const isTimed = this.#branches.size > 0 || (this.#watch.isLate && hasBranches)
     if (!isTimed && stored?.branch === undefined) return {}
     const branch = currentBranch().join('.')

@@ -119,7 +119,7 @@ export class StepAttempt {
     const path = `${workflow}/\x01step`
     this.#turn = new Turn(
       this.#limit,
-      { path, name: code.name, callId: this.#id, lastRun: now() + IDEMPOTENT_MS, chain: [], step: this.calls },
+      { path, name: code.name, callId: this.#id, rerunsUntil: now() + IDEMPOTENT_MS, chain: [], step: this.calls },
       undefined,
     )
   }

@@ -63,7 +63,7 @@ export class StepCalls implements StepRequests {
   }
 
   /** Makes a request, and repeats it through an outage of the store if `mayRepeat` is set. */
-  async outlast<T>(request: () => Promise<T>, mayRepeat: boolean): Promise<T> {
+  async retryThroughOutage<T>(request: () => Promise<T>, mayRepeat: boolean): Promise<T> {
     const scope = currentScope()
     for (;;) {
       const since = performance.now()

@@ -84,16 +84,16 @@ export class Steps {
    * for only one wave, because the other branches may go on until the shield stops them.
    */
   holdShield(): Promise<void> | undefined {
-    const { followsJoin, followsUnknownJoin } = this.#watch
+    const { followsCombinator, followsUnknownCombinator } = this.#watch
     if (!this.#holdsNewShields) {
       if (this.group === undefined || !this.#shieldWouldOvertake(this.group)) return undefined
       this.group.holdsShield = true
     }
     // Right after a `Promise.all` or its like has settled, this shield may be outside the branches, whose shields go first.
-    const mayBeOuter = followsJoin && (this.#lastWave.isAfterOrderMark || !this.#holdsNewShields)
+    const mayBeOuter = followsCombinator && (this.#lastWave.isAfterOrderMark || !this.#holdsNewShields)
     const held = this.#heldShields.hold(
       mayBeOuter ? currentBranch().length : Infinity,
-      followsUnknownJoin ? MAX_SHIELD_WAVES : 1,
+      followsUnknownCombinator ? MAX_SHIELD_WAVES : 1,
     )
     void this.#releaseUnlessStepsFollow()
     return held
@@ -137,7 +137,7 @@ export class Steps {
     if (phase === 'running') return true
     const isOld =
       this.#replay.isBeforeOrderMark || steps.some((step) => step.result !== undefined && !isAfterOrderMark(step))
-    return !isOld && (this.#watch.followsJoin || !steps.every(isShielded))
+    return !isOld && (this.#watch.followsCombinator || !steps.every(isShielded))
   }
 
   /** Takes a group through the phases that step-group.ts lists. */

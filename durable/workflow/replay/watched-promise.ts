@@ -1,7 +1,7 @@
 // What promise-watch.ts knows of one promise.
 
 /**
- * `all`, `race` and `custom` are joins, which may wait for several branches. Libraries construct custom ones. A relay awaits
+ * `all`, `race` and `custom` are combinators, which may wait for several branches. Libraries construct custom ones. A relay awaits
  * other promises without a call of the hooks. An operation is what `flow` returns.
  */
 export type Role = 'all' | 'race' | 'custom' | 'relay' | 'operation' | 'plain'

@@ -1,7 +1,7 @@
 // Replaces a run's driver that is gone, silent or stopping, or whose code does not match the journal.
 import { DRIVER_SILENCE_MS } from '../../routing/liveness.ts'
 import { isSameReplica, type ReplicaId } from '../../routing/replica-id.ts'
-import { waitsInVain } from '../format/changes.ts'
+import { waitsForRemoved } from '../format/changes.ts'
 import type { Assignment, Fence } from '../format/operation-types.ts'
 import { drivenRun } from './operations.ts'
 import { retryStuck } from './requests.ts'
@@ -26,7 +26,7 @@ export function onTimer(row: RunRow): void {
 export function check(row: RunRow): void {
   const { run, host, kind, self } = row
   if (run.status === 'stuck' && run.misfits.length > 0 && host.chooseDriver(kind, self.key, run, false)) row.wake()
-  else if (waitsInVain(row.definition, run)) row.wake()
+  else if (waitsForRemoved(row.definition, run)) row.wake()
   else if (run.status === 'running') checkDriver(row, run)
 }
 

@@ -6,7 +6,7 @@ import { decode } from '../../../rpc/codec/codec.ts'
 import { checkName, childNameOf, treePrefix } from '../../kind/run-names.ts'
 import type { Cancel, Parent, StopMode } from '../../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../../kind/run-state.ts'
-import { nextTicket } from '../../kind/start-order.ts'
+import { uniqueMicros } from '../../kind/start-order.ts'
 import { pathOf } from '../../store/format.ts'
 import { cancelOfChildren } from '../format/cancels.ts'
 import { awaitNewName } from '../format/changes.ts'
@@ -57,7 +57,7 @@ export function stop(
   how: StopMode,
   reason: Cancel,
   parent?: Parent,
-  ticket: number = nextTicket(row.now),
+  ticket: number = uniqueMicros(row.now),
 ): void {
   if (parent !== undefined && (isOutdated(row.run, parent) || !adopt(row, parent))) return
   const { run } = row

@@ -9,7 +9,7 @@ import { hasEnded } from '../../kind/run-state.ts'
 import { modeOf, readStartOptions } from '../../kind/start-options.ts'
 import {
   isFromWrongClock,
-  nextTicket,
+  uniqueMicros,
   orderAfterDelay,
   orderOfSend,
   orderOfSuccessor,
@@ -58,7 +58,7 @@ export function begin(row: RunRow, args: readonly unknown[], origin: Origin, mod
   const order = origin.order && orderOfSend(origin.order, row.now)
   if (row.run.status === 'new' || mode?.replace === true)
     applyMode(row, { args, origin: { ...origin, order }, hasCaller: false }, mode)
-  passUnlessQueued(row, order)
+  reportUnlessQueued(row, order)
 }
 
 /** Records a start whose arguments were refused as a failed run, unless it is a duplicate. Nobody could catch the error. */
@@ -70,7 +70,7 @@ export function refuseStart(row: RunRow, error: unknown): void {
 }
 
 /** Starts the successor of a run that has ended. */
-export async function succeed(row: RunRow): Promise<void> {
+export async function startSuccessor(row: RunRow): Promise<void> {
   const { successor } = row.run
   if (successor === undefined || !hasEnded(row.run)) return
   const args = await loadSuccessorArguments(row)
@@ -95,7 +95,7 @@ function startForCaller(row: RunRow, args: readonly unknown[], mode: StartMode |
   const origin = { user: self.user, trace: currentTracing()?.trace, order }
   const isWanted = !isStarted(row.run) || mode?.replace === true
   if (isWanted) applyMode(row, { args, origin, hasCaller: true }, mode)
-  passUnlessQueued(row, order)
+  reportUnlessQueued(row, order)
   return isWanted
 }
 
@@ -108,7 +108,7 @@ function orderOfCall({ self, kind, now }: RunRow): StartOrder | undefined {
 }
 
 /** The dispatcher keeps one caller's starts in order. If this start has queued nothing, tells it not to wait for this start. */
-export function passUnlessQueued(row: RunRow, order: StartOrder | undefined): void {
+export function reportUnlessQueued(row: RunRow, order: StartOrder | undefined): void {
   if (order === undefined || row.definition.limits === undefined) return
   if (row.run.status !== 'queued' || row.run.order !== order) row.queue.report(['passed', order])
 }
@@ -174,7 +174,7 @@ function open(row: RunRow, { user, trace, parent, order }: Origin): void {
   // No process lasts as long as a run. So its span marks only the start, and is the parent of its steps and children.
   const span = currentTracing()?.start(`workflow ${kind.name}`, { kind: 'internal', attributes, from: trace ?? null })
   span?.end('succeeded')
-  run.ticket = nextTicket(row.now)
+  run.ticket = uniqueMicros(row.now)
   run.user = user
   run.trace = span?.trace ?? trace
   run.parent = parent

@@ -1,6 +1,6 @@
 // Released builds write and read these columns in the same store.
 import { expect, test } from 'vitest'
-import { lackedFunctionText, lackedMigrationText } from '../../../durable/store/missing-code.ts'
+import { missingFunctionText, missingMigrationText } from '../../../durable/store/missing-code.ts'
 import { countedFailureText, readTimer, type TimerStatus, withStatus } from '../../../durable/store/timer-status.ts'
 
 const FUNCTION = "NotExposed: 'shop.cart' has no function 'expire': give it one, or clear the timer"
@@ -11,8 +11,8 @@ const claim = { peerId: 'peer', inc: 2, until: 9 }
 test.each<[number, string, TimerStatus]>([
   [5, '', { type: 'due', at: 5, lastError: '' }],
   [5, 'declined', { type: 'due', at: 5, lastError: 'declined' }],
-  [5, FUNCTION, { type: 'lacksCode', at: 5, lastError: lackedFunctionText('shop.cart', 'expire') }],
-  [5, MIGRATION, { type: 'lacksCode', at: 5, lastError: lackedMigrationText('cart/17', 3, 2) }],
+  [5, FUNCTION, { type: 'lacksCode', at: 5, lastError: missingFunctionText('shop.cart', 'expire') }],
+  [5, MIGRATION, { type: 'lacksCode', at: 5, lastError: missingMigrationText('cart/17', 3, 2) }],
   [5, '[given up] declined', { type: 'givenUp', at: 5, lastError: 'declined' }],
   [5, RUNNING, { type: 'running', at: 5, lastError: '', claim }],
   [5, RUNNING + FUNCTION, { type: 'running', at: 5, lastError: FUNCTION, claim }],

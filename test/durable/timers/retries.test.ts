@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { replicaState } from '../../../durable/replica/replica-state.ts'
-import { lackedFunctionText } from '../../../durable/store/missing-code.ts'
+import { missingFunctionText } from '../../../durable/store/missing-code.ts'
 import { sleep, StoreFailed } from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { fakeClock } from '../../../testing/index.ts'
@@ -233,7 +233,7 @@ test('the error of an async function counts, although its row has changed elsewh
 
 test('a function that throws the stored text of lacked code still uses up its attempts', async () => {
   const mimic = (): never => {
-    throw lackedFunctionText('job', 'mimic')
+    throw missingFunctionText('job', 'mimic')
   }
   const { replicas, inJob } = await serve(declareJobs({ mimic }, { retries: { mimic: { attempts: 2 } } }))
   using clock = fakeClock()
