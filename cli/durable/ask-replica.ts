@@ -40,7 +40,7 @@ export async function askReplica<T>(
   throw errors.find((error) => !isTooOld(error)) ?? errors[0]
 }
 
-/** An actor that requires grants refuses a built-in that it does not know, and names no right. */
+/** Whether the callee's release lacks the function. If it requires grants, it says so with a `NotGranted` without a right. */
 export function isTooOld(error: unknown): boolean {
   const cause = causeOf(error)
   return cause instanceof NotExposed || (cause instanceof NotGranted && cause.right === undefined)
@@ -51,7 +51,7 @@ export function missingRight(error: unknown): string | undefined {
   return cause instanceof NotGranted ? cause.right : undefined
 }
 
-/** Says why {@link askReplica} has failed. It is escaped. */
+/** Says why {@link askReplica} has failed. Control characters in the text are escaped. */
 export function whyUnanswered(error: unknown): string {
   if (isTooOld(error)) return "the replicas or the gateway run an older release: use 'greenroom entities'"
   const right = missingRight(error)

@@ -26,7 +26,7 @@ export async function checkStores(meshView: MeshView, timeoutMs: number): Promis
   const replicas = await examine(meshView, timeoutMs)
   const mismatched = replicas.filter(({ fault }) => fault === 'mismatch')
   const others = replicas.filter(({ fault }) => fault !== 'mismatch')
-  // A report may be newer than the record.
+  // A replica's answer may name a problem that its discovery record does not show yet.
   const unusable = others.filter(({ fault, report }) => fault === 'unusable' || report?.problem !== undefined)
   const working = others.filter((replica) => !unusable.includes(replica))
   const workers = working.filter(({ entities }) => entities.some(({ runs }) => (runs?.running ?? 0) > 0))

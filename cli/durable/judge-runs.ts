@@ -14,7 +14,7 @@ import type { EntityReplica } from './store-faults.ts'
 
 const CHECK = 'runs'
 
-/** More than one replica can serve. */
+/** Bounds the list in a replica's answer. No replica serves this many workflows. */
 const MAX_WORKFLOWS = 10_000
 const text = shape.string
 const BLOCKED = shape.list(
@@ -38,7 +38,7 @@ export function judgeRuns(all: readonly EntityStats[]): Finding[] {
   })
 }
 
-/** Mentions each workflow that has a pause. It is only a note, because somebody has wanted it. */
+/** Mentions each workflow that has a pause. It is only a note, because a pause is deliberate. */
 export function judgePauses(all: readonly EntityStats[]): Finding[] {
   const findings = new Map<string, Finding>()
   for (const { kind, runs } of all) {

@@ -6,7 +6,7 @@ import { STORE_PAGE } from '../../durable/store/format.ts'
 import { heldKeyLines, quoted, showFailure } from './timer-texts.ts'
 
 const CHECK = 'timers'
-/** Waiting work is reported this soon if a function has held a key for as long. A hung call loses its key after a minute. */
+/** Replaces `OVERDUE_MS` while a function has held a key for over this long. A hung call loses its key after a minute. */
 const BLOCKED_MS = 10_000
 
 /** One replica's part of a kind. */
@@ -31,7 +31,7 @@ export function judgeTimers(all: readonly Share[]): Finding[] {
   })
 }
 
-/** Unlike the others, this does not pass by itself. */
+/** Reports parked timers and sends. Unlike failing or overdue ones, they get no further attempt by themselves. */
 function judgeParked(kind: string, shares: readonly Share[]): Finding[] {
   const count = shares.reduce((sum, { parkedTimers = 0 }) => sum + parkedTimers, 0)
   if (count === 0) return []
@@ -87,7 +87,7 @@ function howToOpenStore(shares: readonly Share[]): string {
     : 'These commands open the store, so give them its URL with --store or GREENROOM_STORE'
 }
 
-/** Replicas count one page of the store. */
+/** Says "at least" for a full page, because replicas count only one page of the store. */
 function showWork(count: number, state: string): string {
   return `${count >= STORE_PAGE ? 'at least ' : ''}${count} ${state} ${count === 1 ? 'timer or send' : 'timers and sends'}`
 }

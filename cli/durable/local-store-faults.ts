@@ -30,7 +30,7 @@ export async function localStoreFaults(
   const working = replicas.filter(({ storeGroup, status }) => storeGroup !== undefined && status === 'up')
   const workingKinds = new Set(working.flatMap(({ kinds }) => kinds))
   const faulty = replicas.filter(({ fault, root }) => fault !== undefined && localRoots.has(root))
-  // The records decide, so an actor that does not answer is only listed without a reason.
+  // The fault is known from the actor's discovery record, so a silent actor is still listed, without a reason.
   const answers = await askAll(faulty, async (replica: EntityReplica) => storeReport(await readVitals(replica)))
   return answers.map(({ actor: { name, id, root, kinds, fault }, value }) => ({
     name,

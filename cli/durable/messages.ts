@@ -95,7 +95,7 @@ export interface SteerRequest {
   readonly key: string
 }
 
-/** What is said of a run after an act. */
+/** By action, the words that confirm it to the user. */
 export const STEERED = {
   signal: 'has the signal',
   cancel: 'is cancelled, and ends after its clean-up',

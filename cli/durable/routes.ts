@@ -31,7 +31,7 @@ import {
 } from './messages.ts'
 import { showKey } from './show-stored.ts'
 
-/** Characters of an entity's state on the page. It says how many more there are. @limit Internal */
+/** The most characters of an entity's state that the dashboard shows. It counts the rest. @limit Internal */
 const MAX_SHOWN_STATE = 100_000
 /** Deeper values show as their type, and longer lists end with the number of further items. */
 const STATE_FORMAT = { depth: 8, maxArrayLength: 1_000, breakLength: 60 } as const
@@ -107,7 +107,7 @@ async function findKeys(meshView: MeshView, request: IncomingMessage): Promise<K
     prefix: prefix && readKey(prefix, 'the prefix'),
     after: after && readKey(after, 'the key'),
   }
-  // Each replica passes a query on by itself, so a slow one would only be repeated.
+  // After a timeout, asking another replica would only repeat the slow query.
   const mayGoOn = (error: unknown): boolean => !(error instanceof DeadlineExceeded)
   return await askReplica(meshView, kind, (portal) => listKeys(portal, query), mayGoOn).catch(refuse)
 }
@@ -124,7 +124,7 @@ async function readState(portal: Portal, kind: string, key: string): Promise<unk
   try {
     return await portal.call(`${kind}#${READ}`, key)
   } catch (error) {
-    // Release 0.3.0 has only the watch, whose first item is the same.
+    // Release 0.3.0 has only the watch, whose first item is the current state.
     if (isTooOld(error)) for await (const state of portal.stream(`${kind}#${WATCH}`, key)) return state
     throw error
   }

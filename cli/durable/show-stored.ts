@@ -23,13 +23,13 @@ export function showStored(bytes: Uint8Array, onOneLine: boolean): string {
   return onOneLine ? visible(text) : text.split('\n').map(visible).join('\n')
 }
 
-/** The value as `--json` prints any result, and its encoding too if that is not exact. */
+/** A stored value for `--json`: `NAME` has it as JSON, and `NAMEBytes` in base64 if the JSON is not exact. */
 export function jsonFields(name: string, bytes: Uint8Array): object {
   const fields = { [name]: null, [`${name}Bytes`]: null, ...valueField(name, bytes) }
   try {
     return fields[`${name}Bytes`] === null ? fields : { ...fields, [name]: toJson(decode(bytes)) }
   } catch {
-    // It is cyclic or damaged.
+    // The value is cyclic or damaged, so only its bytes are printed.
     return fields
   }
 }

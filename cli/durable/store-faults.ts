@@ -1,4 +1,4 @@
-// Reads from the actors' records who lacks its store. A replica leaves its store's group while it cannot use the store.
+// Finds store faults in the actors' discovery records. A replica is in its store's discovery group only while it can use it.
 import { isStoreGroup, servedKinds } from '../kit/output/entity-groups.ts'
 import type { MemberSnapshot } from '../../index.ts'
 

@@ -9,7 +9,7 @@ export function quoted(text: string): string {
   return `'${fit(visible(text), KEY_COLUMNS)}'`
 }
 
-/** It leaves out the counts that a replica of release 0.3.0 lacks. */
+/** A replica's timer counts as text, without those that it lacks if it runs release 0.3.0. */
 export function showTimerCounts(stats: EntityStats): string {
   const {
     timersFired,

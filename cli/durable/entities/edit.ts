@@ -80,7 +80,7 @@ function needsVersion(why: string): CommandError {
   return badOption(`${why}: give --state-version, the number of the kind's migrations that your state has had`)
 }
 
-/** JSON would turn a Date into text, which the kind's functions do not expect. */
+/** Refuses to replace a state that JSON cannot express. A Date would become text, which the kind does not expect. */
 function checkIsJson({ state }: StoreResult, path: string): void {
   if (state === undefined || 'state' in valueField('state', state)) return
   throw badOption(

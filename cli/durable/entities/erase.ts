@@ -35,7 +35,7 @@ export async function eraseEntities(kind: string, options: StoreOptions['erase']
     }
     if (output.json) return await output.document(erased)
     await output.line(`erased ${showErased(erased)}`)
-    // A second run finds nothing too, so this is no error.
+    // Finding nothing is no error, so that an erase can be repeated.
     if (erased.entities + erased.timers + erased.results === 0) {
       const kinds = (await storedKinds(store)).map((one) => visible(one.kind))
       output.note(

@@ -67,7 +67,7 @@ export function valueField(name: string, bytes: Uint8Array): Record<string, unkn
     const value = decode(bytes)
     // JSON would expand shared references, perhaps beyond all bounds.
     const json = transferable(value, name) === value ? JSON.stringify(value) : ''
-    // safeJson makes at most six characters of one.
+    // The line must still fit after `safeJson`, which may turn one character into six.
     if (json.length < MAX_EXPORT_LINE / 8 && Buffer.compare(encodeValue(parseJson(json), name), bytes) === 0)
       return { [name]: value }
   } catch {
@@ -211,7 +211,7 @@ function entryOf(line: Exclude<shape.Infer<typeof LINE>, { type: 'end' }>): Dump
     return { type: 'receipt', path, id: line.id, expires: line.expires, result: line.resultBytes }
   if (line.type === 'entity') {
     const state = bytesOf('state', line.state, line.stateBytes)
-    // No replica may take a cached state for this one.
+    // A new revision keeps replicas from mistaking a cached state for the imported one.
     return { type: 'entity', path, rev: newRevision(), version: line.version, state }
   }
   const body = bytesOf('call', line.call, line.callBytes)

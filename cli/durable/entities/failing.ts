@@ -46,7 +46,7 @@ async function chooseKinds(store: BulkStore, kind: string | undefined): Promise<
 
 async function printRows(rows: readonly Row[], isFirst: boolean, output: Output): Promise<void> {
   if (rows.length === 0) return
-  // No line is cut to the terminal, because its start is copied and its end is the error.
+  // No line is cut to the terminal, because users copy its start into commands, and its end is the error.
   const lines = output.json ? rows.map((row) => safeJson(row)) : drawTable(COLUMNS, rows).slice(isFirst ? 0 : 1)
   for (const line of lines) await output.line(line)
 }

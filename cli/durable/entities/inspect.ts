@@ -42,7 +42,7 @@ export async function list(kind: string | undefined, options: StoreOptions['list
   })
 }
 
-/** Such characters are not refused, because real values have them too. */
+/** A hint if a filter looks like a pattern. `*`, `%` and `|` are not refused, because real values have them too. */
 function patternHint(filters: readonly string[] = []): string {
   if (!filters.some((filter) => /[*%|]/.test(filter))) return ''
   return ': a filter takes *, % and | as plain text. For several values, write status=open,status=closed'
@@ -138,6 +138,6 @@ function showTimer(timer: StoredTimer): string {
   const when = status === 'parked' || status === 'running' ? status : `due ${showTime(timer.due)}`
   const call = `${when}: ${showStored(timer.body, true)}`
   if (attempts > 0) return `${call}\n  ${showCount(attempts, 'failed attempt')}, the last: ${visible(error ?? '')}`
-  // A retry and `otherwise` start the count again.
+  // A manual retry and the `otherwise` option reset `attempts`, but keep the last error.
   return error === null ? call : `${call}\n  after the failure: ${visible(error)}`
 }

@@ -18,7 +18,7 @@ export function isKind(kind: string): boolean {
   return KIND.test(kind) && `${kind}/` !== OWN_PREFIX
 }
 
-/** It reads the whole store. */
+/** The stored kinds, without greenroom's own. This reads the whole store. */
 export async function storedKinds(store: BulkStore): ReturnType<BulkStore['kinds']> {
   return (await store.kinds()).filter(({ kind }) => `${kind}/` !== OWN_PREFIX)
 }
@@ -65,6 +65,6 @@ async function countKinds(store: BulkStore): Promise<KindRow[]> {
       }
     }
   }
-  // The store counts parked work as failing, and has counted a moment earlier.
+  // The store's `failing` includes parked work. It was counted earlier, so the difference can be negative.
   return Array.from(rows.values(), (row) => ({ ...row, failing: Math.max(0, row.failing - row.parked) }))
 }

@@ -1,4 +1,4 @@
-// A machine's own file is the mesh's store only if the replicas use it. A laptop that has only joined has none.
+// Checks that this machine's default SQLite file is the store that the replicas use. A laptop that has only joined has none.
 import { existsSync } from 'node:fs'
 import { openMeshView } from '../../kit/mesh/mesh-view.ts'
 import { showName, visible } from '../../kit/output/text.ts'

@@ -1,4 +1,4 @@
-// The subcommands that retry or drop work.
+// The subcommands that retry or drop work, which means timers and sends.
 import { badOption, CommandError, EXIT } from '../../kit/command-error.ts'
 import { readKey } from '../../kit/input/read-key.ts'
 import { changeWork } from '../../../durable/admin/change-work.ts'
@@ -17,12 +17,12 @@ import { withStore } from './with-store.ts'
 type Tally = Record<WorkOutcome, number>
 type Arguments = [kind: string, key: string | undefined, work: string | undefined, options: StoreOptions['drop']]
 
-/** Without `work` it means all of the key, and without `key` all of the kind. */
+/** What to retry or drop. Without `work` it covers the whole key, and without `key` the whole kind. */
 interface Selection {
   readonly kind: string
   readonly key: string | undefined
   readonly work: string | undefined
-  /** What it takes besides work that has failed. */
+  /** Work with these statuses is selected too. Work that has failed always is. */
   readonly statuses: readonly WorkStatus[]
 }
 

@@ -84,7 +84,7 @@ export async function importEntities(file: string, options: StoreOptions['import
         await store.restore(readExport(lines, counts))
       } catch (error) {
         await currentScope().checkpoint()
-        // Only a store that failed may have committed.
+        // After `StoreFailed` the import may have committed. After any other error it has not.
         if (error instanceof Error && !(error instanceof StoreFailed))
           error.message = `nothing was imported from ${source}: ${error.message}`
         throw error

@@ -19,7 +19,7 @@ interface StoreChoice extends MeshChoice {
   readonly json?: boolean
 }
 
-/** The first of `--store`, `GREENROOM_STORE` and the mesh's file, and where to look for its driver. */
+/** The first of `--store`, `GREENROOM_STORE` and the mesh's default SQLite file, and where to look for `pg`. */
 export async function chooseStore(options: StoreChoice, create: boolean): Promise<{ url: string; from: string[] }> {
   const given = givenStore(options.store)
   const url = given ?? defaultStore(chooseMesh(options))
@@ -37,7 +37,7 @@ export function hasChosenStore(options: StoreChoice): boolean {
   )
 }
 
-/** For a command that names no store, checks that the mesh has no other than this machine's file. Returns warnings. */
+/** For a command that names no store, checks that the replicas use this machine's SQLite file. Returns warnings. */
 export async function checkChoice(options: StoreChoice, create = false): Promise<string[]> {
   if (givenStore(options.store) !== undefined) return []
   const warning = await (await import('./mesh-store.ts')).checkOwnFile(chooseMesh(options), create)

@@ -240,7 +240,7 @@ function StoreTexts({ replicas }: Pick<Kind, 'replicas'>): VNode | null {
   )
 }
 
-/** Several replicas report one key while it moves between them. */
+/** The busiest keys. Rates are summed, because several replicas report a key while it moves between them. */
 function hottest(all: readonly EntityRow[]): HotKey[] {
   const sums = new Map<string, number>()
   for (const { key, callsPerSecond } of all.flatMap(({ hotKeys }) => hotKeys))

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 
-/** A long key is cut on the screen, but can be copied whole. `bdi` keeps its direction from the text around it. */
+/** A long key is cut on the screen, but can be copied whole. `bdi` isolates its writing direction from the text around it. */
 export function Key({ text }: { text: string }): VNode {
   if (text === '') return <small>the empty key</small>
   return (

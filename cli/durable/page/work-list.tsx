@@ -16,7 +16,7 @@ const TONES = { waiting: 'good', running: 'good', failing: 'warn', parked: 'bad'
 
 interface PagedWorkProps {
   readonly query: WorkQuery
-  /** The choice in the address that holds the page's number. */
+  /** The name of the URL's parameter that holds the page's number. */
   readonly choice: string
   /** The list is read again when this changes. */
   readonly revision: string
@@ -80,7 +80,7 @@ function WorkItem({ kind, row, showsKey }: { kind: string; row: WorkRow; showsKe
   )
 }
 
-/** Both acts ask first, because the list can move under the pointer. */
+/** The buttons Retry and Drop. Both ask for confirmation, because the list can move under the pointer. */
 function Repairs({ kind, row }: { kind: string; row: WorkRow }): VNode {
   const [asked, setAsked] = useState<WorkAct>()
   const label = asked === 'drop' ? 'Drop' : 'Retry'

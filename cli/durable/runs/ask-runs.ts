@@ -32,7 +32,7 @@ import { askReplica, isTooOld, missingRight } from '../ask-replica.ts'
 import type { RunQuery, RunSummary } from '../messages.ts'
 import { entityReplicas } from '../store-faults.ts'
 
-/** A replica may wait twice for a silent one before it confirms a pause. @limit Internal */
+/** The wait for a replica to confirm a pause or resume. That replica may itself wait twice for a silent one. @limit Internal */
 const PAUSE_MS = 15_000
 
 const STATUS = shape.oneOf('new', ...STARTED_STATUSES)

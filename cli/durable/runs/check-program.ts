@@ -22,7 +22,7 @@ export function findProgram(given: string): string {
     throw noProgram(`${resolve(given)} is not a file: give the module that declares or imports your workflows`)
   const file = realpathSync(given)
   const version = greenroomVersionOf(file) ?? ''
-  // Those releases would not stop at `run`.
+  // Releases before 0.6.0 would not stop at the call of `run`, and so would really start the program.
   if (/^0\.[0-5]\./.test(version))
     throw noProgram(`${file} uses greenroom ${version}, and this check needs 0.6.0: upgrade it in that project`)
   return file
@@ -91,7 +91,7 @@ function killGroup({ pid }: ChildProcess): void {
   try {
     if (hasSignals) process.kill(-pid!, 'SIGKILL')
   } catch {
-    // There are none.
+    // No process of the group is left.
   }
 }
 
@@ -108,7 +108,7 @@ function greenroomVersionOf(file: string): string | undefined {
     const manifest = createRequire(file).resolve('greenroom/package.json')
     return (JSON.parse(readFileSync(manifest, 'utf8')) as { version?: string }).version
   } catch {
-    // A bundle needs no package, and any other program reports the lack when it is loaded.
+    // A bundled program needs no installed greenroom. Any other program fails with its own error when it is loaded.
     return undefined
   }
 }

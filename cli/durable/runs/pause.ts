@@ -31,7 +31,7 @@ async function change(act: PauseAct, workflow: string, given: string | undefined
       throw new CommandError('RUN_UNCHANGED', EXIT.failed, `${name} was left as it is, because ${visible(refusal)}`)
     if (output.json) await output.document({ workflow, tenant, act })
     else await output.line(`${name} ${OUTCOMES[act]}`)
-    // After a mistyped tenant, this shows the one that was meant.
+    // Shows what is still paused, so that the user notices a mistyped tenant.
     if (act === 'resume' && tenant !== null) printPauses(workflow, await readQueue(meshView, workflow), output)
   })
 }

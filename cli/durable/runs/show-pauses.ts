@@ -15,7 +15,7 @@ export function showPauses({ isAll, tenantCount, tenants }: NonNullable<QueueFig
   return `${tenantCount === 1 ? 'tenant' : 'tenants'} ${names.join(', ')}${more}`
 }
 
-/** It is no column, because a narrow terminal would cut that off. */
+/** Prints a workflow's pauses apart from the table, because a narrow terminal would cut a column off. */
 export function printPauses(workflow: string, queue: QueueReport | undefined, output: Output): void {
   if (queue === undefined || output.json) return
   const { isPaused: isAll, pausedTenants: tenants } = queue

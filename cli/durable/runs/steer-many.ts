@@ -17,7 +17,7 @@ import { askRetry } from './ask-retry.ts'
 import { requireWorkflow, steerRun } from './ask-runs.ts'
 import type { RunsOptions } from './declare.ts'
 
-/** How often it says how far it is. */
+/** The time between two lines of progress. */
 const PROGRESS_MS = 2_000
 const PAGE_RUNS = 500
 const SHOWN_REASONS = 5
@@ -79,7 +79,7 @@ function readFilter({ status, prefix: given, fromStart }: RunsOptions['retry']):
   return { prefix, where: status && { status: status.length === 1 ? status[0]! : { in: status } } }
 }
 
-/** Each page can come from another replica. */
+/** Yields the keys that match a query. Each page may come from a different replica. */
 async function* listKeys(
   meshView: MeshView,
   workflow: string,

@@ -84,7 +84,7 @@ export class StoreSource implements RunSource {
     return start ? valuesOfStart(start.args) : await readValues(this.#loads, pathOf(this.#workflow, key), ids)
   }
 
-  /** Of several, the last has replaced the others. */
+  /** A key's stored start. Of several, the last with `replace` counts, or else the first. */
   async #readStart(key: string): Promise<StoredStart | undefined> {
     const path = pathOf(this.#workflow, key)
     const run = await this.#loads.load(path)

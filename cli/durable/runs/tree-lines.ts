@@ -29,7 +29,7 @@ function valueLines({ values = [], whyNoValues, indent }: Line): string[] {
   return texts.flatMap((text) => text.split('\n')).map((line) => indent + visible(line))
 }
 
-/** It goes upwards, because a line's branches depend on the rows below it. */
+/** Adds the tree's connecting lines, from the last row up, because they depend on the rows below. */
 function withBranches(rows: readonly ValuedRow[]): Line[] {
   const hasLater: boolean[] = []
   const trunks = (length: number): string =>

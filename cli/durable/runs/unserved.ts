@@ -14,7 +14,7 @@ import { type EntityReplica, entityReplicas } from '../store-faults.ts'
 export const SERVE_IT =
   "start an actor that has the workflow in its modules, or remove the runs with 'greenroom entities erase'"
 
-/** More than any store has. */
+/** Bounds the list in a replica's answer. No store has this many workflows. */
 const MAX_WORKFLOWS = 10_000
 const { count } = shape
 const UNSERVED = shape.list(
@@ -36,7 +36,7 @@ const UNSERVED = shape.list(
 
 interface Unserved {
   readonly found: readonly WorkflowCounts[]
-  /** Says where nobody has looked, and why. It is escaped. */
+  /** An escaped line for each asked replica that gave no list, with the reason. */
   readonly gaps: readonly string[]
 }
 

@@ -130,7 +130,7 @@ interface Identity {
 }
 
 /** What retries have left. */
-interface Retries {
+interface ManualRetries {
   /** The id of the last request for a retry, so that a duplicate changes nothing. */
   retryId?: string
   /** Counts the retries that have reopened a nursery or marked journal entries. Children ignore a cancel from an earlier generation. */
@@ -167,7 +167,7 @@ interface Queueing {
   priority?: number
   /** The `placementCode` of the code that has computed `tenant` and `priority`. */
   placedBy?: string | undefined
-  /** Replaces `ticket` in the queue. */
+  /** If set, the queue sorts the run by this instead of `ticket`. */
   order?: StartOrder | undefined
   /** Set while a dispatcher has the run's slot or request, rather than a queue of release 0.5.0. */
   isDispatched?: boolean
@@ -241,7 +241,7 @@ interface Supervision {
 }
 
 /** A run's row. It is stored as one flat object. */
-export type Run = Phase & Identity & Starts & Retries & Queueing & JournalSummary & Position & Supervision
+export type Run = Phase & Identity & Starts & ManualRetries & Queueing & JournalSummary & Position & Supervision
 
 export type RunningRun = Extract<Run, { status: 'running' }>
 

@@ -11,8 +11,10 @@ export interface SlotRequest {
   readonly key: string
   /** Names this request, and later the granted slot. An id is never reused. */
   readonly id: string
+  /** The tenant's key, not its name. See `tenantKey`. */
   readonly tenant: string
   readonly priority: number
+  /** Orders requests of equal priority, in microseconds since 1970. It may differ from the run's `ticket`. */
   readonly ticket: number
   /** The ticket of its caller's previous start, which may still be on its way. */
   readonly after: number | undefined

@@ -1,6 +1,6 @@
 // All transitions between the statuses of a run. Its usual way is:
 //
-//   new ──▶ queued ──▶ running ──▶ done        Without limits, it passes over `queued` while its replica has room.
+//   new ──▶ queued ──▶ running ──▶ done        Without limits or a pause, it skips `queued` while its replica has room.
 //             ▲           │
 //             └─ waiting ◀┘
 import { hasEnded, type RunStatus } from '../../kind/run-state.ts'

@@ -20,7 +20,7 @@ export interface ActiveSlot {
   readonly since: number
   /** Whether the slot has a token that is not known to be spent. */
   hasToken: boolean
-  /** Whether the run is known to be running, and to have spent any token. */
+  /** Whether the run is known to be running, and to have spent its token if it had one. */
   hasBegun: boolean
 }
 

@@ -127,7 +127,7 @@ export class Backlog {
     this.#scans.wake()
   }
 
-  /** Reads the next page of a separate scan, which starts again at its end. @throws StoreFailed */
+  /** Reads one page of an endless scan, to find requests that no hint has reported. @throws StoreFailed */
   async audit(): Promise<void> {
     if (!this.isNearlyFull) this.#auditFrom = (await this.#scanStep(this.#auditFrom)) ?? QUEUE_PREFIX
   }

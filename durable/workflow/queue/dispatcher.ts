@@ -1,6 +1,10 @@
-// Grants the slots of one workflow from memory. `#dispatch` is the main loop. It checks the whole workflow's limits in
-// `#mayGrant`, a tenant's in `#nextRequestOf`, and a replica's in `ActiveSlots.chooseWorker`. A new limit goes into one of
-// those, and `takeOver` must restore what it counts. queue.ts lists the messages of one job.
+// Grants the slots of one workflow from memory. `#dispatch` is the main loop. It checks `total.atOnce` in `#mayGrant`, a
+// tenant's `atOnce` and all rates in `#nextRequestOf`, and `perReplica` in `ActiveSlots.chooseWorker`. `RoundRobin.peek`
+// checks the total rates too. queue.ts lists the messages of one job.
+//
+// A new limit is declared in kind/workflow-types.ts and kind/workflow-definition.ts. Count it in `#grant` and `free`, and in
+// `#adopt` for a takeover. If `#nextRequestOf` checks a limit that tenants share, `free` must wake each tenant that it has
+// blocked. `TenantQueue.waiting` has only a tenant's first requests, so skipping requests cannot reach the others.
 import type { BackgroundTask } from '../../../node/async/background-task.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { startTimer, stopTimer } from '../../../node/scopes/clock.ts'
@@ -237,7 +241,7 @@ export class Dispatcher {
     return type === 'first' && (!this.#fences.has(queue) || queue.isAwaitingRead)
   }
 
-  /** Whether the next dispatcher may resume the round after this turn. The turn must follow the order of all tenants. */
+  /** Whether to store this tenant as `lastTenant`. Other turns may have overtaken tenants that still wait for theirs. */
   #isResumePoint({ type }: TenantTurn): boolean {
     return type === 'first' || (type === 'regular' && !this.#backlog.isInFirstScan)
   }

@@ -38,7 +38,7 @@ export class PendingGrants {
   #grantedBytes = 0
   /** By id, the functions that send the slots which wait for a write. */
   readonly #unsent = new Map<string, () => void>()
-  /** The ids that are in the store, whether or not a running write is applied. */
+  /** The ids that are surely in the stored list, whether the write in progress succeeds or fails. */
   #stored = new Set<string>()
   #predictedCount = MIN_PREDICTED
   #grantsSinceWrite = 0

@@ -1,12 +1,14 @@
 // One workflow's queue at one replica. Every replica is a worker, which runs jobs. One replica is also the dispatcher, which
 // grants slots. A slot is a run's permission to be `running`. This class routes hints between the workers and the
-// dispatcher, and starts and stops this replica's dispatcher. A job gets its slot like this:
+// dispatcher, and starts and stops this replica's dispatcher. A job is a run that goes through the queue. Its tenant is
+// the result of `limits.by`. hints.ts explains hints, and rates.ts tokens. A job gets its slot like this:
 //
 // 1. `RunRow.enqueue` commits the run as `queued`, with a new request id. `report` sends the hint `queued`.
 // 2. At the dispatcher's replica, `StartSorter` restores the caller's order, and `Backlog` queues the request by tenant.
 // 3. In the tenant's turn, `Dispatcher` checks the limits and chooses a worker.
 // 4. When `PendingGrants` has stored the grant, the worker gets the hint `take`.
-// 5. `Worker.take` commits `$take` (row/slots.ts), which makes the run `running` and starts its driver. It reports `begun`.
+// 5. `Worker.take` commits `$take` (row/slots.ts), which makes the run `running` and starts its driver. It reports `begun`
+//    then, or when a step begins if the slot has a token.
 // 6. After the commit in which the run ends or begins to wait, the worker reports `free`.
 import type { BackgroundTask } from '../../../node/async/background-task.ts'
 import { jitter } from '../../../node/async/backoff.ts'
@@ -152,7 +154,7 @@ export class Queue {
   /** Reads the pauses if the store's change stamp has moved, and does any resync or audit that is due. @throws StoreFailed */
   async poll(stamp: string | undefined): Promise<void> {
     const elected = this.#refreshElection()
-    // Beside old replicas, the dispatcher may not be the poller of timers. Nothing else would then notice its silence.
+    // Beside replicas before 0.6.0, the dispatcher may not be the timers' poller, so nothing else notices its silence.
     if (elected !== undefined && this.#peers.all.some(isOldReplica)) this.#peers.probe(elected)
     this.worker.prune()
     if (stamp === undefined || stamp !== this.#polledStamp) {
@@ -170,7 +172,7 @@ export class Queue {
 
   #isAuditDue(): boolean {
     if (!this.#hasUnauditedChange && !this.hasTenants) return false
-    // Without queries, each audit lists all runs.
+    // If the store cannot query by fields, each audit lists all runs.
     if (this.#dispatcher === undefined && !this.#context.finder.canFind) return false
     // Tests switch the audits off, because an audit would hide a lost hint.
     return performance.now() - this.#auditedAt >= QUEUE_AUDIT_MS && readEnvSwitch('GREENROOM_QUEUE_AUDITS') !== 'off'

@@ -1,5 +1,5 @@
-// Counts tokens against `perSecond` and `perMinute`. A token counts from its grant until a period after its step has
-// begun. So the rate holds however late a step begins.
+// Enforces `perSecond` and `perMinute`. A token comes with a slot, and lets a run begin its first step or child, or repeat
+// a step. It counts from its grant until a period after that has begun. So the rate holds however late that is.
 import { isClockFaked, wallTime } from '../../../node/scopes/clock.ts'
 import type { WorkflowTotals } from '../../kind/workflow-types.ts'
 import type { SpentToken } from '../format/queue-state.ts'

@@ -20,7 +20,7 @@ interface WorkerHost {
 
 interface TakenSlot {
   readonly id: string
-  grant: TokenGrant
+  token: TokenGrant
   /** The run's id when it spent the token. A restart gives the run a new id, and so needs a new token. */
   spentBy?: string
 }
@@ -66,7 +66,7 @@ export class Worker {
    *
    * @throws StoreFailed
    */
-  async take([, key, id, grant, assumedCapacity]: Take): Promise<void> {
+  async take([, key, id, token, assumedCapacity]: Take): Promise<void> {
     const { calls, kind } = this.#context
     const ref = refOf(kind(), key)
     const isFull = assumedCapacity > this.#capacity && this.#slots.size + this.#taking >= this.#capacity
@@ -76,8 +76,8 @@ export class Worker {
     }
     this.#taking += 1
     try {
-      let outcome = await calls.call(ref, '$take', id, grant)
-      if (outcome === 'unplaced') outcome = await calls.call(ref, '$take', id, grant, await this.#placeAgain(ref))
+      let outcome = await calls.call(ref, '$take', id, token)
+      if (outcome === 'unplaced') outcome = await calls.call(ref, '$take', id, token, await this.#placeAgain(ref))
       if (outcome === 'gone') this.#host.report(['free', id, true])
     } finally {
       this.#taking -= 1
@@ -89,7 +89,7 @@ export class Worker {
     const slot = this.#slots.get(path)
     if (this.#host.isPaused(run.tenant)) return false
     if (slot === undefined || slot.id !== slotOf(run)) return this.#context.kind().workflow!.limits === undefined
-    if (slot.grant !== 'noToken') return true
+    if (slot.token !== 'noToken') return true
     const isRetry = waitsOf(run).some(({ id }) => id === stepId)
     return !isRetry && (slot.spentBy === run.id || !isUncounted(run))
   }
@@ -97,23 +97,23 @@ export class Worker {
   /** Spends a run's token, if it has one. Call it when a step has begun. */
   spendToken(path: string, run: Run): void {
     const slot = this.#slots.get(path)
-    if (slot?.grant !== 'token') return
-    slot.grant = 'noToken'
+    if (slot?.token !== 'token') return
+    slot.token = 'noToken'
     slot.spentBy = run.id
     this.#host.report(['begun', slot.id])
   }
 
-  onSlotTaken(path: string, id: string, grant: TokenGrant): void {
-    this.#slots.set(path, { id, grant })
+  onSlotTaken(path: string, id: string, token: TokenGrant): void {
+    this.#slots.set(path, { id, token })
     // This hint only lets the dispatcher drop the grant from its stored list sooner, so it waits for another hint.
     // If none follows, the dispatcher reads the run's row.
-    if (grant !== 'token') this.#host.report(['begun', id], true)
+    if (token !== 'token') this.#host.report(['begun', id], true)
   }
 
   /** Reports that a running run has given its slot back. An unspent token is refunded if the run was cancelled, or will ask again. */
   reportRelease(path: string, id: string, run: Run): void {
     const slot = this.#slots.get(path)
-    const hasToken = slot?.id === id && slot.grant === 'token'
+    const hasToken = slot?.id === id && slot.token === 'token'
     const hasDoneNothing = hasEnded(run) ? run.status === 'cancelled' : needsToken(run)
     this.#slots.delete(path)
     this.#host.report(['free', id, hasToken && hasDoneNothing])

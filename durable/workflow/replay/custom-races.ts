@@ -22,23 +22,23 @@ interface Constructed {
 
 export class CustomRaces {
   #rivals: Watched[] = []
-  /** One entry for each promise of this turn. */
+  /** One entry for each promise of this tick. */
   readonly #constructed: Constructed[] = []
-  /** The promise that the program has last constructed in this turn. */
+  /** The promise that the program has last constructed in this tick. */
   #current: Constructed | undefined
-  /** By function, the promise that a library has last constructed in this turn. */
+  /** By function, the promise that a library has last constructed in this tick. */
   readonly #ofLibraries = new Map<string, Constructed>()
   /** Each file's pending promises, for branches that a later callback adds. Its stack does not show their promise. */
   readonly #ofFiles = new Map<string | null | undefined, Constructed>()
   readonly #countUnawaitedCalls: () => number
 
-  /** @param countUnawaitedCalls counts this turn's calls of async functions that nothing awaits */
+  /** @param countUnawaitedCalls counts this tick's calls of async functions that nothing awaits */
   constructor(countUnawaitedCalls: () => number) {
     this.#countUnawaitedCalls = countUnawaitedCalls
   }
 
   get isOpen(): boolean {
-    this.endTurn()
+    this.endTick()
     this.#rivals = this.#rivals.filter(isPending)
     return this.#rivals.length > 0
   }
@@ -77,7 +77,7 @@ export class CustomRaces {
     else ofFile?.steps.add(handled)
   }
 
-  endTurn(): void {
+  endTick(): void {
     this.#current = undefined
     this.#ofLibraries.clear()
     for (const constructed of this.#constructed.splice(0)) this.#collectRivals(constructed, Infinity)

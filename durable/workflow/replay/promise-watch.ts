@@ -37,8 +37,8 @@ let isIgnoring = false
 export class PromiseWatch {
   /** Whether the running code has waited for a timer or for I/O since it last got an answer. */
   isLate = false
-  /** Counts the turns of the code. A turn ends when no microtask is left. */
-  turn = 0
+  /** Counts the ticks of the code. A tick ends when no microtask is left. */
+  tick = 0
   /** Set if branches may be going on after a failure has ended their `Promise.all`. Their steps are then no mistake. */
   mayHaveStragglers = false
   readonly customRaces = new CustomRaces(() => this.#created.filter(isUnawaitedCall).length)
@@ -49,7 +49,7 @@ export class PromiseWatch {
   readonly #outerScope = currentScope()
   readonly #combinators = new Set<Watched>()
   readonly #rejections = new Map<Watched, unknown>()
-  /** For each error, when a relay has last passed it on. */
+  /** For each error, when a promise with the role `relay` (watched-promise.ts) has last passed it on. */
   readonly #relayed = new Map<unknown, number>()
   #scope: CancelScope | undefined
   #stopAtCancel: (() => void) | undefined
@@ -74,7 +74,7 @@ export class PromiseWatch {
     return this.customRaces.isOpen || this.#combinators.values().some(({ role }) => role === 'race')
   }
 
-  /** Whether a combinator has settled since the last answer. The running code may then be around the other branches. */
+  /** Whether a combinator has settled since the last answer. The running code may then be outside its branches. */
   get followsCombinator(): boolean {
     return this.#ended.length > 0
   }
@@ -244,8 +244,8 @@ export class PromiseWatch {
     nextTick(() => {
       this.#hasTick = false
       this.isLate = true
-      this.turn += 1
-      this.customRaces.endTurn()
+      this.tick += 1
+      this.customRaces.endTick()
       this.#catchRejections()
       if (this.#effects > 0) this.#deactivate()
     })

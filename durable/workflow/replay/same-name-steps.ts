@@ -21,8 +21,8 @@ export class SameNameSteps {
   /** The names of the steps that have got the stored result of another branch. That is harmless unless the name repeats. */
   readonly #namesFromOtherBranch = new Set<string>()
 
-  /** The turns in which the code has called a step after waiting for a timer or I/O. With a single such turn, the order is fixed. */
-  readonly #lateTurns = new Set<number>()
+  /** The ticks in which the code has called a step after waiting for a timer or I/O. With a single such tick, the order is fixed. */
+  readonly #lateTicks = new Set<number>()
 
   constructor(watch: PromiseWatch) {
     this.#watch = watch
@@ -36,11 +36,11 @@ export class SameNameSteps {
     const branch = currentBranch().join('.')
     const previous = this.#branches.get(name)
     if (branch !== '' && (stored?.branch ?? branch) !== branch) this.#namesFromOtherBranch.add(name)
-    if (this.#branches.size === 0) this.#lateTurns.clear()
-    if (this.#watch.isLate) this.#lateTurns.add(this.#watch.turn)
+    if (this.#branches.size === 0) this.#lateTicks.clear()
+    if (this.#watch.isLate) this.#lateTicks.add(this.#watch.tick)
     if (hasBranches) this.#branches.set(name, branch)
     else this.#branches.clear()
-    const isConcurrent = this.#lateTurns.size > 1 && (hasBranches || this.#watch.isLate)
+    const isConcurrent = this.#lateTicks.size > 1 && (hasBranches || this.#watch.isLate)
     const maySwap = isConcurrent && previous !== undefined && (branch === '' || branch !== previous)
     return {
       ...(branch !== '' && { branch }),

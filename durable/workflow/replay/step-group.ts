@@ -4,13 +4,15 @@
 // calls before any of them is answered, as in a `Promise.all`. Each step commits when it ends, but the answers wait until all
 // have ended, and then come as one *wave*. So the code sees the same order in a replay, where all results are there at once.
 // A *branch* is one of the code's concurrent chains of awaits. The steps that the branches call next form the next group.
+// A *shield* is a call of `flow.shield`: clean-up that ignores cancels. The *order mark* is a journal entry after which a run
+// no longer answers in the order of release 0.6.0. New runs also lack it until they need it: see `isAfterOrderMark`.
 //
 // The phases come in this order. A group skips each phase that it does not need: see `NEEDS_PHASE`.
 //
 //   phase      purpose                                                        lasts
 //   opened     earlier starts and cancels of children go first                until they have ended
 //   yielding   each branch takes the last wave, and calls a step or throws    all microtasks, or one turn after a failure
-//   aligning   in a replay, branches get as far as they did while steps ran   one turn
+//   aligning   in a replay, slower branches get time to call their steps      one turn
 //   gathering  in a replay, the code calls the rest of the stored group       until all are called, or a timeout
 //   matching   in a replay, new steps get their values from `changes.added`   microtasks, or for ever after a mismatch
 //   running    driver/step-runner.ts runs the steps that lack a result        until all have a result
@@ -47,7 +49,7 @@ export interface WaveSummary {
   readonly hasFailure: boolean
   /** Whether one of the failures is a `Cancelled`. */
   readonly isCancelled: boolean
-  /** Also set once the function's error has cancelled steps. Such steps are not stored, but follow the same rules. */
+  /** Whether the wave is after the order mark. Also set once the function's error has cancelled steps, which stores none. */
   readonly isAfterOrderMark: boolean
 }
 

@@ -19,12 +19,12 @@ import { afterMicrotasks, type DecidedRace, type PromiseWatch } from './promise-
 import type { Replay } from './replay.ts'
 import { type GroupStep, hasFailed, isAfterOrderMark, isShielded, StepGroup, type WaveSummary } from './step-group.ts'
 
-/** A replay waits this long for the rest of a stored group, and twice the time that its calls first took. @limit Internal */
+/** A replay waits this long for the rest of a stored group, plus twice the time that its calls first took. @limit Internal */
 const GATHER_MS = 1_000
 /** After the function has thrown, this many waves of steps throw `Cancelled`. Later steps never settle. @limit Internal */
 // A branch may catch every error and go on for ever.
 const MAX_CANCELLED_WAVES = 10
-/** The waves for which a shield in a branch waits after a race or a library's promise, whose branches may go on. @limit Internal */
+/** The most waves that a branch's shield waits after a race or a library's promise, which may leave branches running. @limit Internal */
 const MAX_SHIELD_WAVES = 5
 
 export const RACE_CURE =

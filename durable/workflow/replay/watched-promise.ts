@@ -29,7 +29,7 @@ export interface Watched {
   /** Set for `all` and `race`. */
   readonly inputs: Watched[] | undefined
   handlers: number
-  /** Counts settlements. It is 0 while the promise is pending. */
+  /** Its place in the order of all settlements, not a time. It is 0 while the promise is pending. */
   settledAt: number
 }
 

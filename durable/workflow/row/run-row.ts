@@ -1,4 +1,5 @@
-// Nothing here runs a workflow's function, so the laws of a nursery hold whatever code is deployed.
+// The changes to a run's row that handlers share. None runs the workflow's function, so cancels and deadlines reach a
+// run's children whatever code is deployed.
 import { Cancelled } from '../../../node/errors/errors.ts'
 import { currentTracing } from '../../../node/scopes/tracing.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
