@@ -12,6 +12,8 @@ const IDLE = isBrief ? 8 : 24
 const SOME = isBrief ? 20 : 48
 const MANY = Number(process.env['GREENROOM_BENCH_MANY_ROOTS'] ?? (isBrief ? 20 : 100))
 const MOST = isBrief ? 20 : 200
+/** With `lan`, so many roots need two slow cores even at rest. */
+const MOST_PROFILE = process.env['GREENROOM_BENCH_MOST_PROFILE'] === 'lan' ? 'lan' : 'wan'
 /** Roots that start at once where the start is not the subject. */
 const AT_ONCE = 3
 const CODE_HOSTS = Number(process.env['GREENROOM_BENCH_CODE_HOSTS'] ?? 10)
@@ -22,12 +24,12 @@ const WORK_MS = isBrief ? 0 : 20_000
 /** Milliseconds over which idle CPU time is read. It is a multiple of the periods of a root's timers. */
 const IDLE_MS = isBrief ? 1_000 : 30_000
 /** Milliseconds that a suspicion may last in an overloaded mesh. */
-const VERDICT_MS = isBrief ? 0 : 2 * profiles.lan.suspicion.max
+const VERDICT_MS = isBrief ? 0 : 2 * profiles[MOST_PROFILE].suspicion.max
 const SLOW_MESSAGE_PERIOD_MS = isBrief ? 1_000 : 30_000
 const ROOTS_A_STEP = 10
 /** The machine is calm when this share of its CPU time is idle for a second. */
 const CALM_SHARE = 0.15
-const MAX_CALM_WAIT_S = isBrief ? 0 : 15
+const MAX_CALM_WAIT_S = isBrief ? 0 : 10
 
 await serve(measure, new Promise(() => {}))
 
@@ -85,6 +87,7 @@ async function manyRoots(): Promise<Reading> {
 /** The largest mesh has lighter work, since even at rest it takes much of two cores. */
 async function mostRoots(): Promise<Reading> {
   await using mesh = await ManyRoots.open(MOST)
+  mesh.profile = MOST_PROFILE
   const step = async (title: string, work: () => Promise<unknown>): Promise<void> => {
     const seconds = await secondsFor(work)
     const removed = await mesh.wronglyRemoved()
@@ -92,6 +95,8 @@ async function mostRoots(): Promise<Reading> {
     await untilCalm()
   }
   await step('the hosts start', () => mesh.start(CODE_HOSTS, { atOnce: AT_ONCE, upTo: CODE_HOSTS }))
+  // The seed, the publisher and the service's hosts serve all others, which a hundredth of a core cannot.
+  for (const root of mesh.roots) root.raisePriority()
   const load = new Load(mesh)
   await step('the service is deployed', () => load.deploy())
   await step('the hosts subscribe', () => load.subscribe())

@@ -2,8 +2,9 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { constants, setPriority, tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { ProfileName } from '../../../discovery/records/profile.ts'
 import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
 import { fixtureScript } from '../../support/fixture-source.ts'
 import { execute, newProject, shellEnvironment } from '../../support/installed.ts'
@@ -56,6 +57,11 @@ export class Root {
     this.#child.kill('SIGKILL')
   }
 
+  /** Lets this root take more than an equal share of a saturated machine. */
+  raisePriority(): void {
+    setPriority(this.#child.pid!, constants.priority.PRIORITY_HIGH)
+  }
+
   async ready(): Promise<void> {
     await this.#answer(0)
   }
@@ -83,10 +89,12 @@ export class Root {
   }
 }
 
-/** Roots with the profile `lan`. The first is the seed of the others. It needs root on Linux. */
+/** The first root is the seed of the others. It needs root on Linux. */
 export class ManyRoots implements AsyncDisposable {
   /** The living roots, the oldest first. */
   roots: Root[] = []
+  /** Set it before the first root starts. */
+  profile: ProfileName = 'lan'
   readonly network: Network
   readonly #project: string
   readonly #database: Postgres
@@ -227,7 +235,7 @@ export class ManyRoots implements AsyncDisposable {
       GREENROOM_SECRET_FILE: join(this.#home, 'secret'),
       GREENROOM_STORE: this.#database.url,
     }
-    const root = new Root(this.#project, host, env, options)
+    const root = new Root(this.#project, host, env, { profile: this.profile, ...options })
     this.roots.push(root)
     await root.ready()
   }
