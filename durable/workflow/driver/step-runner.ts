@@ -218,10 +218,10 @@ export class StepRunner {
 
   /** Whether release 0.6.0 would go on differently after this group. */
   #needsOrderMark(updates: readonly StepUpdate[]): boolean {
-    const { steps, isRace, holdsShield } = this.#group
+    const { steps, mayBeRace, holdsShield } = this.#group
     const isFailure = ({ step, result }: StepUpdate): boolean =>
       result === undefined ? !mayBegin(this.#host.run(), step.operation) : 'entry' in result && result.hasFailed
-    return holdsShield || (steps.length > 1 && (isRace || updates.some(isFailure) || steps.some(hasFailed)))
+    return holdsShield || (steps.length > 1 && (mayBeRace || updates.some(isFailure) || steps.some(hasFailed)))
   }
 
   /** Gives the code a success before its commit, decoded as in a replay. Returns false if it must be committed first. */

@@ -38,10 +38,9 @@ export function showPlace(place: string | undefined): string {
   return place === undefined ? '' : ` (${place})`
 }
 
-/** The frame that has triggered a promise hook, if it belongs to a built-in function. */
-export function callingBuiltIn(hook: (...args: never[]) => void): NodeJS.CallSite | undefined {
-  const [frame] = callersOf(hook, 1)
-  return frame?.getLineNumber() === null ? frame : undefined
+/** The first frame that is no built-in function. */
+export function callerIn(frames: readonly NodeJS.CallSite[]): NodeJS.CallSite | undefined {
+  return frames.find((frame) => Boolean(frame.getFileName()))
 }
 
 /** The top frames of the code that has caused a call of a promise hook. */

@@ -53,8 +53,11 @@ export interface OpenNursery {
   readonly goesBack?: { readonly start: string; readonly from: string }
 }
 
-/** Describes a group of steps that overlap. `size` counts its steps so far. `spanMs` is the time from the first call to the last. */
-export type GroupMark = readonly [firstId: string, size: number, spanMs: number, isRace?: true]
+/**
+ * Describes a group of steps that overlap. `size` counts its steps so far. `spanMs` is the time from the first call to the last.
+ * `isRace` is present if the steps are answered in the order of their ends, and false if they only may be racing.
+ */
+export type GroupMark = readonly [firstId: string, size: number, spanMs: number, isRace?: boolean]
 
 /** An operation that has begun and is not in the journal yet. */
 export interface Wait {

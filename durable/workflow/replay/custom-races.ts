@@ -1,6 +1,7 @@
-// Finds races that are not made with the built-in `Promise.race` or `Promise.any`. Their steps need the order of their ends too.
-// Other combinators keep the order of the calls, which release 0.6.0 can replay, and which survives a change into a loop.
+// Finds races that are not made with the built-in `Promise.race` or `Promise.any`. A retry does not repeat their losers, and the log
+// warns of their delayed steps. A race that this misses still gets the right winner, through untraced-branches.ts.
 import { isInPackage } from '../../../node/errors/stack-place.ts'
+import { callerIn } from '../format/call-site.ts'
 import { isPending, type Watched } from './watched-promise.ts'
 
 /** Libraries' names for the function, as in `Bluebird.any`, `async.race` and `pSome`. */
@@ -125,11 +126,6 @@ function startOf(chain: Watched): Watched {
 function isInLibrarysRace(frames: readonly NodeJS.CallSite[]): boolean {
   if (hasFile(frames, RACE_FILE)) return true
   return frames.some((frame) => RACE_FUNCTION.test(frame.getFunctionName() ?? '')) && !hasFile(frames, ALL_FILE)
-}
-
-/** The first frame that is no built-in function. */
-function callerIn(frames: readonly NodeJS.CallSite[]): NodeJS.CallSite | undefined {
-  return frames.find((frame) => Boolean(frame.getFileName()))
 }
 
 function isCalledByProgram(frames: readonly NodeJS.CallSite[]): boolean {

@@ -5,8 +5,9 @@ import { promiseHooks } from 'node:v8'
 import { isError } from '../../../node/errors/is-error.ts'
 import { type CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { isAnyCancellationError } from '../../../node/scopes/cancellation-errors.ts'
-import { callersOf, callingBuiltIn } from '../format/call-site.ts'
+import { callerIn, callersOf } from '../format/call-site.ts'
 import { CustomRaces } from './custom-races.ts'
+import { UntracedBranches } from './untraced-branches.ts'
 import {
   isPending,
   isUnawaitedCall,
@@ -42,6 +43,7 @@ export class PromiseWatch {
   /** Set if branches may be going on after a failure has ended their `Promise.all`. Their steps are then no mistake. */
   mayHaveStragglers = false
   readonly customRaces = new CustomRaces(() => this.#created.filter(isUnawaitedCall).length)
+  readonly #untraced = new UntracedBranches()
   /** The operations that the code has called since the last answer. */
   #called: Watched[] = []
   /** The combinators that have settled since the last answer. */
@@ -72,6 +74,10 @@ export class PromiseWatch {
 
   get isRacing(): boolean {
     return this.customRaces.isOpen || this.#combinators.values().some(({ role }) => role === 'race')
+  }
+
+  get mayBeRacing(): boolean {
+    return this.#untraced.exist
   }
 
   /** Whether a combinator has settled since the last answer. The running code may then be outside its branches. */
@@ -162,8 +168,9 @@ export class PromiseWatch {
     const watch = active.get(scope)!
     // The `then` of a subclass can run any code, so its promises have no records. Its race handles the steps only later.
     if (Object.getPrototypeOf(promise) !== Promise.prototype) return watch.#findCustomRace(watch.#called.at(-1))
-    const role = handled === undefined ? roleOf(callingBuiltIn(PromiseWatch.#onInit)) : 'plain'
-    watch.#add(promise, parent, role)
+    const creator = handled === undefined ? callersOf(PromiseWatch.#onInit, 1)[0] : undefined
+    const one = watch.#add(promise, parent, roleOf(creator))
+    if (handled === undefined && one.role === 'plain') watch.#untraced.addCall(one, creator)
   }
 
   static #onSettled(this: void, promise: Promise<unknown>): void {
@@ -188,27 +195,37 @@ export class PromiseWatch {
     this.mayHaveStragglers = true
   }
 
-  #add(promise: Promise<unknown>, parent: Watched | undefined, role: Role): void {
+  #add(promise: Promise<unknown>, parent: Watched | undefined, role: Role): Watched {
     const inputs = role === 'all' || role === 'race' ? [] : undefined
     const origin = parent?.origin ?? role
     const one: Watched = { promise, onSettled: this.#settle, role, origin, parent, inputs, handlers: 0, settledAt: 0 }
     Records.add(one)
     this.#created.push(one)
     if (inputs !== undefined || role === 'custom') this.#combinators.add(one)
-    if (role === 'custom') this.customRaces.recordConstructed(one, callersOf(PromiseWatch.#onInit, 2))
+    if (role === 'custom') this.#addConstructed(one)
     if (inputs !== undefined) this.customRaces.recordCombinator()
     // A built-in combinator handles its inputs right after its creation.
     if (parent === undefined || parent === this.#lastCombinator) this.#lastCombinator = inputs && one
     else if (this.#lastCombinator !== undefined) this.#addInput(this.#lastCombinator, parent)
     else this.#findCustomRace(parent, one)
     this.#scheduleTick()
+    return one
+  }
+
+  #addConstructed(one: Watched): void {
+    const frames = callersOf(PromiseWatch.#onInit, 2)
+    this.customRaces.recordConstructed(one, frames)
+    this.#untraced.addOpaque(one, callerIn(frames))
   }
 
   /** Stack traces are costly, so this takes one only where several steps may be racing. */
   #findCustomRace(handled: Watched | undefined, chain?: Watched): void {
     if (handled === undefined || handled.origin === 'custom' || !isPending(handled)) return
     if (this.#called.length < (this.customRaces.isConstructing ? 1 : 2)) return
-    this.customRaces.recordHandler(handled, callersOf(PromiseWatch.#onInit, RACE_FRAMES), chain)
+    const frames = callersOf(PromiseWatch.#onInit, RACE_FRAMES)
+    this.customRaces.recordHandler(handled, frames, chain)
+    if (chain === undefined) this.#untraced.addOpaque(handled)
+    else if (frames[0]?.getFunctionName() === 'then') this.#untraced.addChain(chain, callerIn(frames))
   }
 
   #addInput(combinator: Watched, input: Watched): void {
@@ -246,6 +263,7 @@ export class PromiseWatch {
       this.isLate = true
       this.tick += 1
       this.customRaces.endTick()
+      this.#untraced.prune()
       this.#catchRejections()
       if (this.#effects > 0) this.#deactivate()
     })

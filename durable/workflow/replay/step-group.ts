@@ -24,6 +24,7 @@ import { Condition } from '../../../node/async/condition.ts'
 import type { OperationResult } from '../format/journal.ts'
 import type { StepOperation } from '../format/operation-types.ts'
 import { type GroupMark, RUN_SCOPE } from '../format/run.ts'
+import type { PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
 import type { StepCode } from './step-attempt.ts'
 
@@ -96,19 +97,21 @@ export class StepGroup {
   readonly #firstAt = performance.now()
   #lastAt = 0
   readonly #replay: Replay
-  readonly #isRacing: () => boolean
+  readonly #watch: PromiseWatch
   #isRace = false
+  #mayBeRace = false
 
-  constructor(lastWave: WaveSummary, replay: Replay, isRacing: () => boolean) {
+  constructor(lastWave: WaveSummary, replay: Replay, watch: PromiseWatch) {
     this.lastWave = lastWave
     this.#replay = replay
-    this.#isRacing = isRacing
+    this.#watch = watch
   }
 
-  /** Whether a race was open when any of the steps ended. The steps are then answered in the order of their ends. */
-  get isRace(): boolean {
-    this.#isRace ||= this.#isRacing()
-    return this.#isRace
+  /** Whether a race may have been open when any of the steps ended. The steps are then answered in the order of their ends. */
+  get mayBeRace(): boolean {
+    this.#isRace ||= this.#watch.isRacing
+    this.#mayBeRace ||= this.#isRace || this.#watch.mayBeRacing
+    return this.#mayBeRace
   }
 
   /** Stored with each step, so that a replay can gather the same group. A single step needs no mark. */
@@ -116,7 +119,7 @@ export class StepGroup {
     const { steps } = this
     if (steps.length === 1) return undefined
     const mark = [steps[0]!.operation.id, steps.length, Math.floor(this.#lastAt - this.#firstAt)] as const
-    return this.isRace ? [...mark, true] : mark
+    return this.mayBeRace ? [...mark, this.#isRace] : mark
   }
 
   get hasEnded(): boolean {

@@ -4,7 +4,7 @@
 //   wave                       order of its answers
 //   without a failure or race  as the steps were called
 //   with a failure             the successes that ended before the first failure, the failures, the other successes
-//   in a race                  one at a time, as the steps ended
+//   in what may be a race      one at a time, as the steps ended
 //   before the order mark      the successes as they were called. Failures beside them are held, as in release 0.6.0.
 //
 // A *held* failure or `flow.shield` waits for the other branches: usually until a turn has brought no further step.
@@ -123,7 +123,7 @@ export class Steps {
   }
 
   #openGroup(): StepGroup {
-    const group = new StepGroup(this.#lastWave, this.#replay, () => this.#watch.isRacing)
+    const group = new StepGroup(this.#lastWave, this.#replay, this.#watch)
     this.group = group
     this.ended = this.#watch.outside(() => this.#settle(group))
     return group
@@ -202,11 +202,11 @@ export class Steps {
 
   /** Refuses changed code that splits a stored race with steps of one name, because their results could swap. */
   async #refuseSplitRace({ steps }: StepGroup): Promise<void> {
-    const split = steps.filter((step) => isInRace(step) && steps.length < step.result!.group![1])
+    const split = steps.filter((step) => isInOrderOfEnds(step) && steps.length < step.result!.group![1])
     const raced = split.find(({ operation }) => numberOf(operation.id) > 1)
     if (raced !== undefined)
       await this.#host.replayMismatch(
-        `its steps '${raced.code.name}' were numbered in a race, and the code no longer calls them together, which could swap their results: keep them together until this run has ended`,
+        `its steps '${raced.code.name}' were numbered in a race, or what may be one, and the code no longer calls them together, which could swap their results: keep them together until this run has ended`,
       )
   }
 
@@ -259,7 +259,7 @@ export class Steps {
   async #answerInParts(wave: readonly GroupStep[]): Promise<void> {
     for (const step of wave) this.#host.onAnswer(step)
     const byEnd = wave.toSorted((a, b) => (a.result!.position ?? 0) - (b.result!.position ?? 0))
-    if (wave.some(isInRace)) await this.#answerRace(byEnd)
+    if (wave.some(isInOrderOfEnds)) await this.#answerRace(byEnd)
     else for (const part of splitAtFailure(wave, byEnd)) await this.#answerPart(part)
     // A shield decides what to undo, so it comes after the answers.
     if (this.#heldShields.releaseDue()) {
@@ -351,8 +351,8 @@ function splitAtFailure(byCall: readonly GroupStep[], byEnd: readonly GroupStep[
   return [byCall.filter((step) => earlier.has(step)), [...failures, ...later]]
 }
 
-function isInRace({ result }: GroupStep): boolean {
-  return result?.group?.[3] === true
+function isInOrderOfEnds({ result }: GroupStep): boolean {
+  return result?.group?.[3] !== undefined
 }
 
 function isCancellable(step: GroupStep): boolean {

@@ -68,7 +68,9 @@ export function isUnawaitedCall(one: Watched): boolean {
 }
 
 export function roleOf(creator: NodeJS.CallSite | undefined): Role {
+  const isBuiltIn = creator?.getLineNumber() === null
+  if (!isBuiltIn) return 'plain'
   // This serves `for await` over a list of promises.
-  if (creator?.getTypeName() === 'Async-from-Sync Iterator') return 'relay'
-  return ROLES.get(creator?.getFunctionName()) ?? 'plain'
+  if (creator.getTypeName() === 'Async-from-Sync Iterator') return 'relay'
+  return ROLES.get(creator.getFunctionName()) ?? 'plain'
 }

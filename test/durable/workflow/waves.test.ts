@@ -55,7 +55,8 @@ const library = {
 }
 
 /** Compiles a function as part of a package. */
-const packaged = (code: string) => runInThisContext(code, { filename: '/node_modules/joins/index.min.js' })
+const packaged = (code: string, name = 'joins') =>
+  runInThisContext(code, { filename: `/node_modules/${name}/index.min.js` })
 
 describe('a failure', () => {
   test("reaches the code before its wave's later successes, and before any further step", async () => {
@@ -231,11 +232,19 @@ describe('a race', () => {
     'c=>new Promise(async r=>{await 0;for(let f of c)f().then(r)})',
     'c=>new Promise(r=>setImmediate(()=>c.forEach(f=>f().then(r))))',
     'c=>{let d=(()=>Promise.withResolvers())();c.forEach(async f=>d.resolve(await(async()=>await f())()));return d.promise}',
+    'c=>new Promise(r=>{new Promise(()=>{}).then(r);queueMicrotask(()=>c.forEach(f=>f().then(r)))})',
+    '(c,defer)=>{let d=defer();c.forEach(f=>f().then(d.resolve));return d.promise}',
+    'c=>new Promise((r,j)=>Promise.allSettled(c.map(async f=>r(await f()))).then(j))',
+    '(function mapFirst(c){return new Promise(r=>Promise.all(c.map(f=>f().then(r))))})',
+    'c=>new(class extends Promise{})(r=>c.forEach(f=>f().then(r)))',
+    'c=>({then:r=>c.forEach(f=>f().then(r))})',
+    'c=>({then:r=>c.forEach(async f=>r(await f()))})',
   ])('by hand or in a minified library gives the step that ended first: %s', async (code) => {
     const program: Program = async (step) => {
       const branches = (suffix: string) => ['slow', 'quick'].map((name) => () => step(`${name} ${suffix}`))
       const byHand = runInThisContext(code, { filename: '/shop/first.js' })
-      return `${await packaged(code)(branches('a'))}, ${await byHand(branches('b'))}`
+      const defer = packaged('()=>Promise.withResolvers()', 'p-defer')
+      return `${await packaged(code)(branches('a'), defer)}, ${await byHand(branches('b'), defer)}`
     }
     expect(await runAndReplay(witness().play(program))).toEqual(['quick a, quick b', 'quick a, quick b'])
   })
@@ -254,6 +263,31 @@ describe('a race', () => {
     ],
     ["a library's all", packaged('(function all(c,n=2){return new Promise(r=>c.map(f=>f().then(()=>--n||r())))})')],
     ['a timeout around a join', (branches) => withTimeout(() => Promise.all(branches.map((branch) => branch())))],
+  ])('is not seen in %s, so a retry repeats their failed steps', async (_, join) => {
+    const ran: string[] = []
+    const job = declare('job', async (flow) => {
+      const errors: unknown[] = []
+      const work = (name: string) => (ran.push(name) === 1 ? fail() : name)
+      await join(
+        ['a', 'b'].map((name) => () => flow.step(name, () => work(name), ONCE).catch((error) => errors.push(error))),
+      )
+      if (errors.length > 0) throw new Error('some have failed')
+    })
+    const { act } = await serve([job])
+    await act(() => job.get('1').start())
+    await act(() => until(job.get('1'), 'failed'))
+    await act(() => job.get('1').retry())
+    await act(() => until(job.get('1'), 'done'))
+    expect(ran).toEqual(['a', 'b', 'a'])
+  })
+
+  test.each<[string, (branches: Branch[]) => Promise<unknown>]>([
+    ['Promise.allSettled', (branches) => Promise.allSettled(branches.map(async (branch) => await branch()))],
+    [
+      'p-map',
+      packaged('(function pMap(c,n=2){return new Promise(r=>c.forEach(async f=>{await f();--n||r()}))})', 'p-map'),
+    ],
+    ['p-timeout', packaged('c=>Promise.all(c.map(f=>new Promise((r,j)=>f().then(r,j))))', 'p-timeout')],
     [
       'chains after a constructed promise',
       (branches) => Promise.all([delay(1), ...branches.map((branch) => branch().then(String))]),
