@@ -15,6 +15,8 @@ interface Choice {
   readonly history: RelayHistory
   /** The peer id of the root whose tree is sought. */
   readonly target: string
+  /** Whether to avoid new connections, because the target has probably died. */
+  readonly isBrief: boolean
 }
 
 /**
@@ -23,7 +25,7 @@ interface Choice {
  *
  * Equal roots come in random order. So the links of a program without a port do not all depend on one relay.
  */
-export function chooseRelays(choice: Choice): ActorRecord[] {
+export function chooseRelays(choice: Choice): { roots: ActorRecord[]; isPartial: boolean } {
   const { discovery, history, target } = choice
   const { registry, liveness } = discovery.state
   const self = discovery.self.id
@@ -42,8 +44,23 @@ export function chooseRelays(choice: Choice): ActorRecord[] {
     // A root is tried as a near one until its distance is known.
     return Math.ceil(Math.log2(Math.max(1, ((carrier && roundTripOf(carrier)) ?? 0) / NEAR_MS)))
   }
-  const asked = mostLikely(choice, others).toSorted((a, b) => rankOf(a) - rankOf(b) || distanceOf(a) - distanceOf(b))
-  return [...new Set([...ends, ...asked])]
+  const isPartial = choice.isBrief && others.length > MAX_RELAYS_ASKED && areBothOpen(choice, others)
+  const likely = isPartial ? mostLikelyConnected(choice, others) : mostLikely(choice, others)
+  const asked = likely.toSorted((a, b) => rankOf(a) - rankOf(b) || distanceOf(a) - distanceOf(b))
+  return { roots: [...new Set([...ends, ...asked])], isPartial }
+}
+
+/** Whether the target has a port, and others dial this root. Any root can then usually connect the two. */
+function areBothOpen({ discovery, history, target }: Choice, others: readonly ActorRecord[]): boolean {
+  const record = discovery.state.registry.get(target)
+  const hasDialled = (root: ActorRecord): boolean =>
+    hasPort(root) && history.carrierTo(root.peerId)?.direction === 'inbound'
+  return record !== undefined && hasPort(record) && others.some(hasDialled)
+}
+
+function mostLikelyConnected(choice: Choice, candidates: readonly ActorRecord[]): ActorRecord[] {
+  const connected = candidates.filter(({ peerId }) => choice.history.carrierTo(peerId) !== undefined)
+  return mostLikely(choice, connected)
 }
 
 /** In a large mesh, the roots that are most likely connected to the target. The rest differ from search to search. */

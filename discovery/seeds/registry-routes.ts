@@ -17,16 +17,18 @@ export function routeMapOf(discovery: Discovery, isOff: boolean): RouteMap {
       if (registry.tombstone(peer) === undefined) await discovery.whenRegistered(peer)
     },
     rootOf: (peer) => registry.get(peer)?.root,
-    plan: async (peer, history) => {
+    plan: async (peer, history, isBrief = false) => {
       const { chooseRelays } = await import('./choose-relays.ts')
       const record = registry.get(peer)
       if (record === undefined) return undefined
-      const relays = chooseRelays({ discovery, history, target: record.root }).filter(({ peerId }) => peerId !== peer)
+      const { roots, isPartial } = chooseRelays({ discovery, history, target: record.root, isBrief })
+      const relays = roots.filter(({ peerId }) => peerId !== peer)
       return {
         name: record.name,
         root: record.root,
         isOff: registry.get(record.root)?.adverts?.relay === 'off',
         relays: relays.map(({ peerId, name, addrs }) => ({ id: peerId, name, addresses: addrs })),
+        isPartial,
       }
     },
   }

@@ -17,6 +17,8 @@ export interface Failure {
   readonly text: string
   /** Whether a relay has a connection to the peer, or could not tell. */
   readonly mayBeAlive: boolean
+  /** Whether a search that is not brief would ask further relays. */
+  readonly isPartial?: boolean
 }
 
 const SIGNS_OF_LIFE: ReadonlySet<Refusal> = new Set(['too-far', 'full', 'peer-off', 'peer-older'])
@@ -29,9 +31,10 @@ const SIGNS_OF_LIFE: ReadonlySet<Refusal> = new Set(['too-far', 'full', 'peer-of
 export async function findRoute(
   route: RouteParts,
   peer: string,
+  isBrief: boolean,
   signal: AbortSignal,
 ): Promise<Connection | Failure | undefined> {
-  const search = new RouteSearch(route, peer)
+  const search = new RouteSearch(route, peer, isBrief)
   const { node, dialling } = route
   const keepWaiting = (): boolean => dialling.isAccepted(peer) && dialling.liveness.isAlive(peer)
   const run = async (limit: AbortSignal): Promise<Connection> =>
@@ -47,6 +50,7 @@ export async function findRoute(
 class RouteSearch {
   readonly #route: RouteParts
   readonly #peer: string
+  readonly #isBrief: boolean
   readonly #refusals = new Map<Stop, Refusal>()
   /** Aborts when the peer's own root cannot connect to it. */
   readonly #gone = new AbortController()
@@ -54,9 +58,10 @@ class RouteSearch {
   /** Why there is no plan, although the peer may be alive. */
   #unplanned: string | undefined
 
-  constructor(route: RouteParts, peer: string) {
+  constructor(route: RouteParts, peer: string, isBrief: boolean) {
     this.#route = route
     this.#peer = peer
+    this.#isBrief = isBrief
   }
 
   async run(signal: AbortSignal): Promise<Connection> {
@@ -81,13 +86,14 @@ class RouteSearch {
     return {
       text: describeNoRoute(this.#route.map, this.#peer, this.#plan, refusals),
       mayBeAlive: refusals.some(([, refusal]) => SIGNS_OF_LIFE.has(refusal)),
+      isPartial: this.#plan.isPartial === true,
     }
   }
 
   async #getPlan(signal: AbortSignal): Promise<RoutePlan | undefined> {
     const { map, history } = this.#route
     const planner = map.planner()
-    if (planner === undefined) return await map.plan?.(this.#peer, history)
+    if (planner === undefined) return await map.plan?.(this.#peer, history, this.#isBrief)
     const root = `the root ${planner.slice(-8)}, which chooses its relays,`
     this.#unplanned = `${root} has not answered: try again`
     const connection = await openCarrier(this.#route, planner, {}, signal)

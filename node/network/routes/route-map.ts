@@ -19,6 +19,8 @@ export interface RoutePlan {
   readonly isOff: boolean
   /** The roots to ask, best first. */
   readonly relays: readonly Stop[]
+  /** Whether a brief search has left out roots that it would have to dial. */
+  readonly isPartial?: boolean
 }
 
 /** What a root's connections tell about possible relays. */
@@ -43,8 +45,12 @@ export interface RouteMap {
   mayBeRemote(peer: string): boolean
   /** Waits briefly for an unknown peer's record, because a portal can arrive before it. */
   whenKnown(peer: string): Promise<void>
-  /** Only for roots. Resolves to undefined if the peer is not a living actor. */
-  plan?(peer: string, history: RelayHistory): Promise<RoutePlan | undefined>
+  /**
+   * Only for roots. Resolves to undefined if the peer is not a living actor.
+   *
+   * @param isBrief whether the plan should avoid new connections, because the peer has probably died
+   */
+  plan?(peer: string, history: RelayHistory, isBrief?: boolean): Promise<RoutePlan | undefined>
   /** The peer id of a living actor's root. */
   rootOf?(peer: string): string | undefined
 }

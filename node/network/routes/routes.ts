@@ -23,8 +23,16 @@ const NO_ROUTE_MS = 1_000
 /** Peers of which an actor remembers the last route. @limit Internal */
 const MAX_REMEMBERED_ROUTES = 4_096
 const MAX_RECENT_RELAYS = 2
+/** For this long after a direct connection has closed, a failed dial probably means that its peer has died. @limit Internal */
+const JUST_CLOSED_MS = 10_000
 
 type Found = Connection | Failure | undefined
+
+/** How a peer's last connection had come about, and when it opened or closed. */
+interface LastRoute {
+  readonly kind: 'local' | 'dialled' | 'indirect'
+  readonly at: number
+}
 
 /**
  * Falls back to a relay when a peer cannot be dialled. The code that finds routes and serves them loads on first use.
@@ -40,8 +48,7 @@ export class Routes implements RelayHistory {
   readonly #failures = new Map<string, Failure & { readonly at: number }>()
   /** Direction, relay and peer of the on-demand connections that are about to open. */
   readonly #expected = new Set<string>()
-  /** How each peer's last connection had come about. */
-  readonly #lastRoutes = new Map<string, 'local' | 'dialled' | 'indirect'>()
+  readonly #lastRoutes = new Map<string, LastRoute>()
   #route: RouteParts | undefined
 
   constructor(node: Libp2p, dialling: Dialling, parts: Libp2pComponents, handlers: Pick<StreamHandlers, 'handle'>) {
@@ -94,9 +101,9 @@ export class Routes implements RelayHistory {
   }
 
   async #dialOrRelay(route: RouteParts, peer: string, dial: Promise<Connection>, isCall: boolean): Promise<Connection> {
-    if (this.#lastRoutes.get(peer) === 'local' || !(await this.#needsRelay(peer, dial))) return await dial
+    if (this.#lastRoutes.get(peer)?.kind === 'local' || !(await this.#needsRelay(peer, dial))) return await dial
     // The relay that has just gone may have been the only root with an address for other machines.
-    if (this.#lastRoutes.get(peer) !== 'indirect' && !route.map.mayBeRemote(peer)) return await dial
+    if (this.#lastRoutes.get(peer)?.kind !== 'indirect' && !route.map.mayBeRemote(peer)) return await dial
     const search = this.#search(route, peer, isCall)
     const first = await Promise.race([dial.catch(async () => await search), search])
     if (isConnection(first)) return first
@@ -123,23 +130,41 @@ export class Routes implements RelayHistory {
   }
 
   /** A refusal says something about a peer only if a dial, by either side, has connected the two before. */
-  #suggestsDeath(peer: string, error: unknown, { mayBeAlive }: Failure): boolean {
-    return !mayBeAlive && this.#lastRoutes.get(peer) === 'dialled' && isRefusal(error)
+  #suggestsDeath(peer: string, error: unknown, { mayBeAlive, isPartial }: Failure): boolean {
+    if (mayBeAlive || !isRefusal(error)) return false
+    return isPartial === true ? this.#hasJustClosed(peer) : this.#lastRoutes.get(peer)?.kind === 'dialled'
   }
 
+  #hasJustClosed(peer: string): boolean {
+    const last = this.#lastRoutes.get(peer)
+    return last?.kind === 'dialled' && performance.now() - last.at < JUST_CLOSED_MS
+  }
+
+  /**
+   * Dozens of roots look for one that has died, so their searches are brief: each would otherwise dial eight relays. Discovery
+   * repeats its dials, so its first search is brief too.
+   */
   async #search(route: RouteParts, peer: string, isCall: boolean): Promise<Found> {
     if (isCall) await route.map.whenKnown(peer)
     const failure = this.#failures.get(peer)
-    if (failure !== undefined && performance.now() - failure.at < NO_ROUTE_MS) return failure
-    const search = this.#searches.get(peer) ?? this.#find(route, peer).finally(() => this.#searches.delete(peer))
+    const isBrief = this.#hasJustClosed(peer) || (!isCall && failure === undefined)
+    const isRecent = failure !== undefined && performance.now() - failure.at < NO_ROUTE_MS
+    const found = isRecent ? failure : await this.#joinSearch(route, peer, isBrief)
+    const isPartial = !isConnection(found) && found?.isPartial === true
+    return isPartial && isCall && !isBrief ? await this.#joinSearch(route, peer, false) : found
+  }
+
+  async #joinSearch(route: RouteParts, peer: string, isBrief: boolean): Promise<Found> {
+    const search =
+      this.#searches.get(peer) ?? this.#find(route, peer, isBrief).finally(() => this.#searches.delete(peer))
     this.#searches.set(peer, search)
     return await search
   }
 
-  async #find(route: RouteParts, peer: string): Promise<Found> {
+  async #find(route: RouteParts, peer: string, isBrief: boolean): Promise<Found> {
     try {
       const { findRoute } = await import('./find-route.ts')
-      const found = await findRoute(route, peer, this.#closing.signal)
+      const found = await findRoute(route, peer, isBrief, this.#closing.signal)
       if (found !== undefined && !isConnection(found))
         setNewest(this.#failures, peer, { ...found, at: performance.now() }, MAX_REMEMBERED_ROUTES)
       return found
@@ -165,8 +190,13 @@ export class Routes implements RelayHistory {
     if (this.#route === undefined) return
     const address = connection.remoteAddr.toString()
     const isIndirect = isRelayed(address) || punched.has(connection)
-    const last = isIndirect ? 'indirect' : address.startsWith('/unix/') ? 'local' : 'dialled'
-    setNewest(this.#lastRoutes, connection.remotePeer.toString(), last, MAX_REMEMBERED_ROUTES)
+    const kind = isIndirect ? 'indirect' : address.startsWith('/unix/') ? 'local' : 'dialled'
+    setNewest(
+      this.#lastRoutes,
+      connection.remotePeer.toString(),
+      { kind, at: performance.now() },
+      MAX_REMEMBERED_ROUTES,
+    )
   }
 }
 

@@ -18,7 +18,7 @@ function choose(roots: object[], roundTrips: Record<string, number> = {}, recent
     recent: new Set(recent),
   }
   const chosen = chooseRelays({ discovery: { state, self: { id: 'self' } }, history, target: 'target' } as never)
-  return chosen.map(({ peerId }) => peerId).filter((peerId) => peerId !== 'self')
+  return chosen.roots.map(({ peerId }) => peerId).filter((peerId) => peerId !== 'self')
 }
 
 test('prefers a resident root, then a root with a port, and of each kind the nearest', () => {

@@ -35,6 +35,8 @@ interface Traffic {
   readonly receivedPackets: number
   /** Outbound TCP connection attempts. */
   readonly dials: number
+  /** Inbound TCP connections so far. */
+  readonly accepted: number
   /** Established TCP sockets. */
   readonly connections: number
 }
@@ -301,6 +303,7 @@ function trafficIn([program = '', ...args]: readonly string[]): Traffic {
     sentBytes: device[8] ?? Number.NaN,
     sentPackets: device[9] ?? Number.NaN,
     dials: tcp('ActiveOpens'),
+    accepted: tcp('PassiveOpens'),
     connections: tcp('CurrEstab'),
   }
 }
