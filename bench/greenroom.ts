@@ -3,6 +3,7 @@ import { actors, answer, callCold, echo, items, pieces } from './actors.ts'
 import { lifetime } from './lifetimes.ts'
 import { serveCommands } from './driver.ts'
 import { ARGUMENT, IDLE_MS, type Subject } from './subject.ts'
+import { privateMbOf } from './timing/private-memory.ts'
 
 const metrics = process.env['GREENROOM_BENCH_METRICS']
 
@@ -30,7 +31,7 @@ await run(
   metrics === undefined ? {} : { metrics },
 )
 
-async function spawn(): Promise<{ ms: number; mb: number }> {
+async function spawn(): Promise<{ ms: number; mb: number; privateMb: number }> {
   return await openNursery(async (nursery) => {
     const start = performance.now()
     const portal = await nursery.startActor('spawned', { modules: [actors] })
@@ -38,7 +39,8 @@ async function spawn(): Promise<{ ms: number; mb: number }> {
     const ms = performance.now() - start
     await sleep(IDLE_MS)
     const mb = (await portal.run(answer, 'memory')) / 1_000_000
+    const privateMb = privateMbOf(await portal.run(answer, 'pid'))
     nursery.cancel()
-    return { ms, mb }
+    return { ms, mb, privateMb }
   })
 }

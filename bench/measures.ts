@@ -126,6 +126,7 @@ export const MEASURES: readonly Measure[] = [
         base: 'ipc',
         targets: [{ of: 'value', atMost: 80 }],
       }),
+      row('memory-private', '  its private part', 'MB', 'privateMb', { base: 'ipc' }),
     ],
   },
   lifetime('warm', 'the same, a warm process (a bare fork)', 'ms', 15, { atMost: 0.5 }),

@@ -33,8 +33,8 @@ export interface Subject {
   json?(): Echoer
   /** Runs one lifecycle benchmark. */
   lifetime?(what: Lifetime): Promise<number>
-  /** A new process: milliseconds from its spawn to its first result, and its resident MB when it idles. */
-  spawn?(): Promise<{ ms: number; mb: number }>
+  /** A new process: milliseconds from its spawn to its first result, and its resident and private MB when it idles. */
+  spawn?(): Promise<{ ms: number; mb: number; privateMb?: number }>
 }
 
 export type Echoer = Pick<Subject, 'echo' | 'ask'>

@@ -2,6 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { IDLE_MS, type Lifetime, MANY } from '../subject.ts'
+import { privateMbOf } from '../timing/private-memory.ts'
 import { runFloor } from './floor.ts'
 import { startJsonEcho } from './json-echo.ts'
 import type { Link } from './link.ts'
@@ -47,15 +48,16 @@ async function lifetime(what: Lifetime): Promise<number> {
 }
 
 /** The floor for one spawn: a bare Node process. */
-async function spawn(start = performance.now()): Promise<{ ms: number; mb: number }> {
+async function spawn(start = performance.now()): Promise<{ ms: number; mb: number; privateMb: number }> {
   const child = fork(fileURLToPath(new URL('answer-once.js', import.meta.url)), [String(IDLE_MS)], { execArgv: [] })
   const exited = once(child, 'exit')
   await once(child, 'message')
   const ms = performance.now() - start
   const [{ bytes }] = (await once(child, 'message')) as [{ bytes: number }]
+  const privateMb = privateMbOf(child.pid!)
   child.disconnect()
   await exited
-  return { ms, mb: bytes / 1_000_000 }
+  return { ms, mb: bytes / 1_000_000, privateMb }
 }
 
 await runFloor<undefined>(import.meta.filename, {

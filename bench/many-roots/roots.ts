@@ -3,7 +3,7 @@ import { cpus } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { profiles } from '../../discovery/records/profile.ts'
 import { Load } from '../../test/hosts/support/many-roots-load.ts'
-import { ManyRoots } from '../../test/hosts/support/many-roots.ts'
+import { ManyRoots, type Root } from '../../test/hosts/support/many-roots.ts'
 import { asPackage } from '../../test/package/support/builds.ts'
 import { type Command, type Reading, serve } from '../driver.ts'
 
@@ -106,10 +106,9 @@ async function mostRoots(): Promise<Reading> {
   const started = mesh.roots.length
   load.startMessages(SLOW_MESSAGE_PERIOD_MS)
   const survivors = mesh.roots.slice(1, -10)
-  await Promise.all([
-    step('the survivors call', () => load.callService(survivors)),
-    step('ten and the seed are killed, until all know', () => load.killTenAndSeed()).then(() => delay(VERDICT_MS)),
-  ])
+  await step('the mesh rests', () => delay(REST_MS))
+  await step('ten and the seed are killed, until all know', () => load.killTenAndSeed())
+  await Promise.all([step('the survivors call', () => callInTurn(load, survivors)), delay(VERDICT_MS)])
   const { calls, failures, lost, wronglyRemoved } = await load.stop()
   for (const failure of new Set(failures)) console.error(failure)
   return {
@@ -126,6 +125,14 @@ async function addRoots(mesh: ManyRoots, load: Load, count: number): Promise<voi
   for (let added = 0; added < count; added += 1) {
     const root = await mesh.add()
     await load.addSubscriber(root)
+    await untilCalm()
+  }
+}
+
+/** A first call loads code and dials, so only a few roots make theirs at a time. */
+async function callInTurn(load: Load, callers: readonly Root[]): Promise<void> {
+  for (let first = 0; first < callers.length; first += ROOTS_A_STEP) {
+    await load.callService(callers.slice(first, first + ROOTS_A_STEP))
     await untilCalm()
   }
 }

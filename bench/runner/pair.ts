@@ -35,8 +35,8 @@ export const PAIRS = {
 
 export type PairName = keyof typeof PAIRS
 
-/** Timeout for a pair's start and for each command. `ship` builds and installs the package as it starts. */
-const TIMEOUT_MS = 600_000
+/** Timeout for a pair's start and for each command. One round of all job queues can take ten minutes. */
+const TIMEOUT_MS = 30 * 60_000
 /** Time that a disconnected pair has to exit before it is killed. `ship` has many files to remove. */
 const END_MS = 60_000
 

@@ -26,7 +26,7 @@ export function rowsOf(measure: Measure, readings: Readings): Row[] {
 
 function rowOf(plan: RowPlan, readings: Readings): Row {
   const { id, name, unit, metric, ours = 'greenroom', base = 'libp2p', targets = [] } = plan
-  const samplesOf = (pair: PairName): number[] => (readings.get(pair) ?? []).map((reading) => reading[metric]!)
+  const samplesOf = (pair: PairName): number[] => (readings.get(pair) ?? []).flatMap((reading) => reading[metric] ?? [])
   const cells: Row['cells'] = Object.fromEntries(
     COLUMNS.map((column) => [column, samplesOf(column === 'greenroom' ? ours : column)] as const)
       .filter(([, samples]) => samples.length > 0)

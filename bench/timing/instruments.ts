@@ -2,7 +2,14 @@ import { writeFile } from 'node:fs/promises'
 import type { Session } from 'node:inspector/promises'
 
 /** A request to a process's instrumentation. Both processes of a pair support it. */
-export type Question = 'allocated' | 'cpu' | 'heap' | 'memory' | 'startProfile' | { readonly profileInto: string }
+export type Question =
+  | 'allocated'
+  | 'cpu'
+  | 'heap'
+  | 'memory'
+  | 'pid'
+  | 'startProfile'
+  | { readonly profileInto: string }
 
 /** Microseconds between two samples of a profile. */
 const SAMPLING_US = 200
@@ -10,7 +17,7 @@ const SAMPLING_US = 200
 let session: Session | undefined
 
 /**
- * Returns this process's CPU time in microseconds (`cpu`), total heap allocation in bytes (`allocated`), bytes of heap
+ * Returns this process's `pid`, CPU time in microseconds (`cpu`), total heap allocation in bytes (`allocated`), bytes of heap
  * and buffers after a full collection (`heap`) or resident bytes (`memory`). The other requests start and save a CPU
  * profile.
  */
@@ -19,6 +26,7 @@ export async function answer(question: Question): Promise<number> {
   if (question === 'cpu') return cpuTime()
   if (question === 'heap') return liveHeap()
   if (question === 'memory') return process.memoryUsage.rss()
+  if (question === 'pid') return process.pid
   if (question === 'startProfile') return await startProfile()
   return await stopProfile(question.profileInto)
 }
