@@ -7,6 +7,8 @@ import type { Discovery } from '../shell/discovery.ts'
 
 /** Roots that one search for a route asks. @limit Connections */
 export const MAX_RELAYS_ASKED = 8
+/** Roots that a brief search asks in an overloaded mesh. @limit Internal */
+const MAX_RELAYS_OVERLOADED = 1
 /** Round trips below this many milliseconds count as equal. Above it, each doubling counts. */
 const NEAR_MS = 8
 
@@ -17,6 +19,7 @@ interface Choice {
   readonly target: string
   /** Whether to avoid new connections, because the target has probably died. */
   readonly isBrief: boolean
+  readonly isOverloaded: boolean
 }
 
 /**
@@ -60,7 +63,9 @@ function areBothOpen({ discovery, history, target }: Choice, others: readonly Ac
 
 function mostLikelyConnected(choice: Choice, candidates: readonly ActorRecord[]): ActorRecord[] {
   const connected = candidates.filter(({ peerId }) => choice.history.carrierTo(peerId) !== undefined)
-  return mostLikely(choice, connected)
+  if (!choice.isOverloaded) return mostLikely(choice, connected)
+  const proven = connected.filter(({ peerId }) => choice.history.recent.has(peerId))
+  return [...proven, ...connected.filter((root) => rankOf(root) < 2)].slice(0, MAX_RELAYS_OVERLOADED)
 }
 
 /** In a large mesh, the roots that are most likely connected to the target. The rest differ from search to search. */

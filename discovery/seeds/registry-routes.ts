@@ -1,15 +1,18 @@
 import { showActor } from '../../node/errors/errors.ts'
 import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
 import type { RouteMap } from '../../node/network/routes/route-map.ts'
+import { isShortOfTime } from '../core/swim/overload.ts'
 import type { Discovery } from '../shell/discovery.ts'
 
 /** An actor's registry, as routing reads it. @param isOff whether its tree neither relays nor is relayed */
 export function routeMapOf(discovery: Discovery, isOff: boolean): RouteMap {
   const { self, root } = discovery
   const { registry } = discovery.state
+  const isOverloaded = (): boolean => isShortOfTime(discovery.state, discovery.now())
   return {
     name: showActor(self),
     isOff,
+    isOverloaded,
     planner: () => (root === self.id ? undefined : root),
     mayBeRemote: (peer) =>
       registry.get(peer)?.root !== root && registry.roots().some(({ addrs }) => addrs.some(isExternalAddress)),
@@ -21,7 +24,13 @@ export function routeMapOf(discovery: Discovery, isOff: boolean): RouteMap {
       const { chooseRelays } = await import('./choose-relays.ts')
       const record = registry.get(peer)
       if (record === undefined) return undefined
-      const { roots, isPartial } = chooseRelays({ discovery, history, target: record.root, isBrief })
+      const { roots, isPartial } = chooseRelays({
+        discovery,
+        history,
+        target: record.root,
+        isBrief,
+        isOverloaded: isOverloaded(),
+      })
       const relays = roots.filter(({ peerId }) => peerId !== peer)
       return {
         name: record.name,

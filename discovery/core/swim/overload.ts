@@ -32,6 +32,12 @@ export function isOverloaded({ state, now }: Turn): boolean {
   return now < state.liveness.overload.until
 }
 
+/** Whether the mesh is overloaded, or this root has run late recently. */
+export function isShortOfTime(state: CoreState, now: number): boolean {
+  const { overload, health } = state.liveness
+  return isLargeMesh(state) && now < Math.max(overload.until, health.lagSeenAt + state.profile.suspicion.max)
+}
+
 /** Whether a root was slow recently enough to count towards an overload. */
 export function wasSlow({ state, now }: Turn, peerId: string): boolean {
   const slowAt = state.liveness.overload.slowAt.get(peerId)

@@ -41,6 +41,14 @@ export interface TransportDialOptions {
 interface RaceOptions extends Partial<Pick<TransportDialOptions, 'signal' | 'directOnly'>> {
   /** Collects the addresses that accepted a connection and then were silent. */
   readonly stalled?: Set<Multiaddr>
+  /** Asked whenever the time is up. True starts it again. */
+  readonly keepWaiting?: () => boolean
+}
+
+interface DialLimits {
+  readonly signal: AbortSignal | undefined
+  /** Whether a dial that the peer's system has accepted may take until the signal aborts. */
+  readonly isPatient: boolean
 }
 
 /** The libp2p components that we use directly. libp2p exposes them only to services. */
@@ -197,7 +205,7 @@ export class Dialling {
     const running = this.#redials.get(peer)
     if (running !== undefined) return await abandonable(running, signal)
     try {
-      return await this.#connect(peer, latest(), true, signal)
+      return await this.#connect(peer, latest(), true, { signal, isPatient: false })
     } catch (error) {
       if (signal?.aborted === true || error instanceof NoRoute || !this.liveness.isAlive(peer)) throw error
       const again = async (): Promise<Connection> => {
@@ -251,23 +259,23 @@ export class Dialling {
     }
   }
 
-  /** Returns the best open connection, or dials only these addresses. If none answers, it tries the fallback. */
-  async connect(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
-    return await this.#connect(peer, addresses, false, signal)
+  /**
+   * Returns the best open connection, or dials only these addresses. If none answers, it tries the fallback.
+   *
+   * @param withinMs the signal's timeout. A slow peer gets all of it, because abandoned dials would fill its accept queue.
+   */
+  async connect(peer: string, addresses: readonly string[], signal?: AbortSignal, withinMs = 0): Promise<Connection> {
+    return await this.#connect(peer, addresses, false, { signal, isPatient: withinMs > DIAL_TIMEOUT_MS })
   }
 
-  async #connect(
-    peer: string,
-    addresses: readonly string[],
-    isCall: boolean,
-    signal?: AbortSignal,
-  ): Promise<Connection> {
+  async #connect(peer: string, addresses: readonly string[], isCall: boolean, limits: DialLimits): Promise<Connection> {
+    const { signal } = limits
     const pause = this.#pauses.get(peer)
     if (pause !== undefined) await abandonable(pause, signal)
     const open = this.#open(peer)
     if (open !== undefined) return open
     const dial = async (): Promise<Connection> =>
-      await this.#withFallback(peer, this.#dialLocalFirst(peer, this.#filter(peer, addresses), signal), isCall)
+      await this.#withFallback(peer, this.#dialLocalFirst(peer, this.#filter(peer, addresses), limits), isCall)
     const dialled = await abandonable(outsideScopes(dial), signal)
     // The peer may have dialled at the same moment.
     return this.#open(peer) ?? dialled
@@ -315,25 +323,28 @@ export class Dialling {
   }
 
   /** Tries unix sockets first. Another machine's socket does not exist here, so it fails at once. */
-  async #dialLocalFirst(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
+  async #dialLocalFirst(peer: string, addresses: readonly string[], limits: DialLimits): Promise<Connection> {
+    const { signal } = limits
     const local = addresses.filter((address) => address.startsWith(UNIX))
     const rest = addresses.filter((address) => !address.startsWith(UNIX))
-    if (local.length === 0) return await this.#dialRest(peer, rest, signal)
+    if (local.length === 0) return await this.#dialRest(peer, rest, limits)
     try {
       return await this.#dial(peer, local, signal)
     } catch (error) {
       if (rest.length === 0 || signal?.aborted) throw error
-      return await this.#dialRest(peer, rest, signal)
+      return await this.#dialRest(peer, rest, limits)
     }
   }
 
-  async #dialRest(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
+  async #dialRest(peer: string, addresses: readonly string[], { signal, isPatient }: DialLimits): Promise<Connection> {
     const targets = addresses.length < 2 ? addresses : dialableFromHere(addresses)
-    // libp2p dials addresses in turn, so one that drops packets would use the whole timeout.
-    if (targets.length < 2 || targets.some(needsLookup)) return await this.#dial(peer, targets, signal)
+    // libp2p dials addresses in turn, so one that drops packets would use the whole timeout. It also ends each dial after 6 s.
+    const needsRace = targets.length > 1 || (isPatient && targets.length === 1)
+    if (!needsRace || targets.some(needsLookup)) return await this.#dial(peer, targets, signal)
     const racing = this.#races.get(peer)
     if (racing !== undefined) return await abandonable(racing, signal)
-    const race = this.#race(peer, targets).finally(() => this.#races.delete(peer))
+    const keepWaiting = (): boolean => isPatient && signal?.aborted === false && this.isAccepted(peer)
+    const race = this.#race(peer, targets, DIAL_TIMEOUT_MS, { keepWaiting }).finally(() => this.#races.delete(peer))
     this.#races.set(peer, race)
     return await abandonable(race, signal)
   }
@@ -353,7 +364,7 @@ export class Dialling {
     peer: string,
     addresses: readonly string[],
     ms = DIAL_TIMEOUT_MS,
-    { stalled, directOnly = false, signal: cancel }: RaceOptions = {},
+    { stalled, keepWaiting = () => false, directOnly = false, signal: cancel }: RaceOptions = {},
   ): Promise<Connection> {
     if (this.#blocked.has(peer)) throw new Error('the peer was dropped')
     const attempt = async (address: Multiaddr, signal: AbortSignal): Promise<Connection> => {
@@ -372,7 +383,7 @@ export class Dialling {
     const targets = addresses.map((address) => multiaddr(withPeer(address, peer)))
     const race = async (signal: AbortSignal): Promise<Connection> =>
       await firstToAnswer(targets, attempt, discard, cancel === undefined ? signal : AbortSignal.any([signal, cancel]))
-    return await withLoopTimeout(ms, race, { signal: this.#closing.signal })
+    return await withLoopTimeout(ms, race, { signal: this.#closing.signal, keepWaiting })
   }
 }
 

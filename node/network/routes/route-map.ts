@@ -39,6 +39,8 @@ export interface RouteMap {
   readonly name: string
   /** Whether this actor neither relays nor is relayed. */
   readonly isOff: boolean
+  /** Whether this root or its mesh lacks CPU time. */
+  isOverloaded?(): boolean
   /** The root that plans this process's routes: a child's root, or an observer's gate. A root has none. */
   planner(): string | undefined
   /** Whether a peer may be on another machine. */

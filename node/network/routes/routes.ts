@@ -24,7 +24,9 @@ const NO_ROUTE_MS = 1_000
 const MAX_REMEMBERED_ROUTES = 4_096
 const MAX_RECENT_RELAYS = 2
 /** For this long after a direct connection has closed, a failed dial probably means that its peer has died. @limit Internal */
-const JUST_CLOSED_MS = 10_000
+const JUST_CLOSED_MS = 30_000
+/** For this long, the failed search for such a peer stands for discovery's redials. @limit Internal */
+const REDIALS_MS = 5_000
 
 type Found = Connection | Failure | undefined
 
@@ -142,13 +144,15 @@ export class Routes implements RelayHistory {
 
   /**
    * Dozens of roots look for one that has died, so their searches are brief: each would otherwise dial eight relays. Discovery
-   * repeats its dials, so its first search is brief too.
+   * repeats its dials, so its first search is brief too, and so are all during an overload.
    */
   async #search(route: RouteParts, peer: string, isCall: boolean): Promise<Found> {
     if (isCall) await route.map.whenKnown(peer)
     const failure = this.#failures.get(peer)
-    const isBrief = this.#hasJustClosed(peer) || (!isCall && failure === undefined)
-    const isRecent = failure !== undefined && performance.now() - failure.at < NO_ROUTE_MS
+    const hasJustClosed = this.#hasJustClosed(peer)
+    const isBrief = hasJustClosed || (!isCall && (failure === undefined || route.map.isOverloaded?.() === true))
+    const standsMs = hasJustClosed && !isCall && failure?.isPartial === true ? REDIALS_MS : NO_ROUTE_MS
+    const isRecent = failure !== undefined && performance.now() - failure.at < standsMs
     const found = isRecent ? failure : await this.#joinSearch(route, peer, isBrief)
     const isPartial = !isConnection(found) && found?.isPartial === true
     return isPartial && isCall && !isBrief ? await this.#joinSearch(route, peer, false) : found
