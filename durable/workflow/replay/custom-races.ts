@@ -83,7 +83,11 @@ export class CustomRaces {
     this.#ofLibraries.clear()
     for (const constructed of this.#constructed.splice(0)) this.#collectRivals(constructed, Infinity)
     for (const [file, constructed] of this.#ofFiles) {
-      this.#collectRivals(constructed, this.#countUnawaitedCalls())
+      const hasBranches = constructed.chains.length > 1 || constructed.steps.size > 1
+      if (hasBranches) this.#collectRivals(constructed, this.#countUnawaitedCalls())
+      constructed.chains.length = 0
+      constructed.steps.clear()
+      while (constructed.promises.length > 0 && !isPending(constructed.promises.at(-1)!)) constructed.promises.pop()
       if (constructed.promises.length === 0) this.#ofFiles.delete(file)
     }
   }
@@ -92,10 +96,9 @@ export class CustomRaces {
   #collectRivals(constructed: Constructed, unawaitedCalls: number): void {
     constructed.promises = constructed.promises.filter(isPending)
     const { promises, chains, steps } = constructed
-    const ends = chains.splice(0).filter(({ handlers }) => handlers === 0)
+    const ends = chains.filter(({ handlers }) => handlers === 0)
     const branches = Math.max(Math.min(steps.size, unawaitedCalls), new Set(ends.map(startOf)).size)
     if (promises.length > 0 && branches > promises.length) this.#rivals = this.#rivals.concat(ends, [...steps])
-    steps.clear()
   }
 
   /** Libraries construct many promises, so one counts only while the function that has constructed it runs. */

@@ -44,7 +44,9 @@ export class Execution {
   readonly #sequencer: Sequencer
   readonly #places: ErrorPlaces
   readonly #branches = new Branches(() => this.#warnOfOtherScope())
-  readonly #watch: PromiseWatch = new PromiseWatch(() => this.#sequencer.refuseLateRace())
+  readonly #watch: PromiseWatch = new PromiseWatch((isCertain) =>
+    isCertain ? this.#sequencer.refuseLateRace() : this.#sequencer.warnOfLateRace(),
+  )
   readonly #names: OperationNames
   /** The encoded arguments of `flow.restart`. */
   #nextArguments: Uint8Array | undefined

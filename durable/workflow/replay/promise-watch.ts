@@ -59,12 +59,14 @@ export class PromiseWatch {
   /** The inputs of each `Promise.all` that has rejected. */
   #orphans: Watched[] = []
   #lastCombinator: Watched | undefined
+  /** Counts the ended steps that may settle this tick's last constructed promise. */
+  #lateRivals: number | undefined
   #effects = 0
   #hasTick = false
-  readonly #onLateRace: () => void
+  readonly #onLateRace: (isCertain: boolean) => void
 
   /** @param onLateRace called if the code races steps that have ended. The first in the list would win. */
-  constructor(onLateRace: () => void) {
+  constructor(onLateRace: (isCertain: boolean) => void) {
     this.#onLateRace = onLateRace
   }
 
@@ -182,6 +184,7 @@ export class PromiseWatch {
     const { parent, role, inputs } = one
     one.settledAt = ++settlements
     one.parent = undefined
+    this.#untraced.recordSettled(one)
     // For `await value`, V8 wraps the value in a child of the function's own promise. That child is no handler.
     if (parent !== undefined && isPending(parent)) {
       parent.handlers -= 1
@@ -207,7 +210,7 @@ export class PromiseWatch {
     // A built-in combinator handles its inputs right after its creation.
     if (parent === undefined || parent === this.#lastCombinator) this.#lastCombinator = inputs && one
     else if (this.#lastCombinator !== undefined) this.#addInput(this.#lastCombinator, parent)
-    else this.#findCustomRace(parent, one)
+    if (this.#lastCombinator === undefined) this.#findCustomRace(parent, one)
     this.#scheduleTick()
     return one
   }
@@ -216,11 +219,21 @@ export class PromiseWatch {
     const frames = callersOf(PromiseWatch.#onInit, 2)
     this.customRaces.recordConstructed(one, frames)
     this.#untraced.addOpaque(one, callerIn(frames))
+    this.#lateRivals = 0
+  }
+
+  #findLateRace(handled: Watched): void {
+    if (this.#lateRivals === undefined || !isUnusedResult(handled)) return
+    const frames = callersOf(PromiseWatch.#onInit, RACE_FRAMES)
+    if (!frames.some((frame) => ['then', 'Promise'].includes(frame.getFunctionName() ?? ''))) return
+    this.#lateRivals += 1
+    if (this.#lateRivals === 2) this.#onLateRace(false)
   }
 
   /** Stack traces are costly, so this takes one only where several steps may be racing. */
   #findCustomRace(handled: Watched | undefined, chain?: Watched): void {
-    if (handled === undefined || handled.origin === 'custom' || !isPending(handled)) return
+    if (handled === undefined || handled.origin === 'custom') return
+    if (!isPending(handled)) return this.#findLateRace(handled)
     if (this.#called.length < (this.customRaces.isConstructing ? 1 : 2)) return
     const frames = callersOf(PromiseWatch.#onInit, RACE_FRAMES)
     this.customRaces.recordHandler(handled, frames, chain)
@@ -231,7 +244,7 @@ export class PromiseWatch {
   #addInput(combinator: Watched, input: Watched): void {
     const { role, inputs } = combinator
     if (role === 'race' && isPending(combinator) && isUnusedResult(input) && inputs!.some(isUnusedResult))
-      this.#onLateRace()
+      this.#onLateRace(true)
     inputs!.push(input)
   }
 
@@ -263,7 +276,7 @@ export class PromiseWatch {
       this.isLate = true
       this.tick += 1
       this.customRaces.endTick()
-      this.#untraced.prune()
+      this.#lateRivals = undefined
       this.#catchRejections()
       if (this.#effects > 0) this.#deactivate()
     })

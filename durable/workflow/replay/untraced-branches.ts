@@ -7,36 +7,55 @@ const NEVER_RACES = /[\\/]node_modules[\\/]p-(limit|map|queue|retry|throttle|tim
 
 export class UntracedBranches {
   /** Promises that any branch may settle, and steps that a subclass of `Promise` handles. */
-  #opaque: Watched[] = []
+  readonly #opaque = new Set<Watched>()
   /** Results of `then`. If nothing awaits one, its callback may settle a promise that is not native, such as Bluebird's. */
-  #chains: Watched[] = []
+  readonly #chains = new Set<Watched>()
   /** Results of async functions, which may do the same. */
-  #calls: Watched[] = []
+  readonly #calls = new Set<Watched>()
 
   get exist(): boolean {
-    this.prune()
-    return this.#opaque.length > 0 || this.#chains.length > 0 || this.#calls.length > 1
+    return (
+      has(1, this.#opaque, isPending) || has(1, this.#chains, isUnawaitedChain) || has(2, this.#calls, isUnawaitedCall)
+    )
   }
 
   addOpaque(promise: Watched, creator?: NodeJS.CallSite): void {
-    if (mayRace(creator)) this.#opaque.push(promise)
+    if (mayRace(creator)) this.#opaque.add(promise)
   }
 
   addChain(chain: Watched, creator: NodeJS.CallSite | undefined): void {
     // The engine calls `then` to resolve one promise with another. At most Node's task queue is then on the stack.
     const isByEngine = creator?.getFileName()?.startsWith('node:') ?? true
-    if (!isByEngine && mayRace(creator)) this.#chains.push(chain)
+    if (!isByEngine && mayRace(creator)) this.#chains.add(chain)
   }
 
   addCall(call: Watched, creator: NodeJS.CallSite | undefined): void {
-    if (mayRace(creator)) this.#calls.push(call)
+    if (mayRace(creator)) this.#calls.add(call)
   }
 
-  prune(): void {
-    this.#opaque = this.#opaque.filter(isPending)
-    this.#chains = this.#chains.filter((chain) => isPending(chain) && chain.handlers === 0)
-    this.#calls = this.#calls.filter(isUnawaitedCall)
+  recordSettled(promise: Watched): void {
+    this.#opaque.delete(promise)
+    this.#chains.delete(promise)
+    this.#calls.delete(promise)
+    if (promise.role !== 'race') return
+    // A timeout that has lost may never settle.
+    for (const input of promise.inputs!) if (input.handlers === 1) this.#opaque.delete(input)
   }
+}
+
+/** Whether so many promises match. It drops the others on its way, so that no later call tests them again. */
+function has(count: number, promises: Set<Watched>, matches: (promise: Watched) => boolean): boolean {
+  let found = 0
+  for (const promise of promises) {
+    if (matches(promise)) found += 1
+    else promises.delete(promise)
+    if (found === count) return true
+  }
+  return false
+}
+
+function isUnawaitedChain(chain: Watched): boolean {
+  return isPending(chain) && chain.handlers === 0
 }
 
 function mayRace(creator: NodeJS.CallSite | undefined): boolean {

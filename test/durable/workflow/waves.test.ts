@@ -237,6 +237,7 @@ describe('a race', () => {
     'c=>new Promise((r,j)=>Promise.allSettled(c.map(async f=>r(await f()))).then(j))',
     '(function mapFirst(c){return new Promise(r=>Promise.all(c.map(f=>f().then(r))))})',
     'c=>new(class extends Promise{})(r=>c.forEach(f=>f().then(r)))',
+    'c=>({then(r,j){Promise.all(c.map(async f=>r(await f()))).catch(j)}})',
     'c=>({then:r=>c.forEach(f=>f().then(r))})',
     'c=>({then:r=>c.forEach(async f=>r(await f()))})',
   ])('by hand or in a minified library gives the step that ended first: %s', async (code) => {
@@ -287,6 +288,11 @@ describe('a race', () => {
       'p-map',
       packaged('(function pMap(c,n=2){return new Promise(r=>c.forEach(async f=>{await f();--n||r()}))})', 'p-map'),
     ],
+    [
+      'a join after a timeout',
+      (branches) =>
+        Promise.race([delay(1), new Promise(() => {})]).then(() => Promise.all(branches.map((branch) => branch()))),
+    ],
     ['p-timeout', packaged('c=>Promise.all(c.map(f=>new Promise((r,j)=>f().then(r,j))))', 'p-timeout')],
     [
       'chains after a constructed promise',
@@ -326,6 +332,15 @@ describe('a race', () => {
       return await Promise.race(rivals)
     }
     expect((await endOf(witness().play(program), 'stuck')).problem).toMatch(/race.*\(waves\.test.*first: true/)
+  })
+
+  test('by hand gets a warning if it begins after the wave of its steps', async () => {
+    const program: Program = async (step) => {
+      const rivals = [step('slow'), step('quick')]
+      await step('log')
+      return await firstOf(rivals.map((rival) => () => rival))
+    }
+    expect((await endOf(witness().play(program), 'done')).log.join()).toMatch(/may race.*\(waves\.test.*first: true/)
   })
 
   test('that only limits how many uneven tasks run keeps their results apart', async () => {
