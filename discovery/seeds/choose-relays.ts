@@ -63,7 +63,12 @@ function areBothOpen({ discovery, history, target }: Choice, others: readonly Ac
 
 function mostLikelyConnected(choice: Choice, candidates: readonly ActorRecord[]): ActorRecord[] {
   const connected = candidates.filter(({ peerId }) => choice.history.carrierTo(peerId) !== undefined)
-  if (!choice.isOverloaded) return mostLikely(choice, connected)
+  // The oldest resident root is worth a dial, because it may be the only way between two sites.
+  const gateway = candidates
+    .filter((root) => rankOf(root) === 0)
+    .toSorted((a, b) => a.inc - b.inc)
+    .slice(0, 1)
+  if (!choice.isOverloaded) return mostLikely(choice, [...new Set([...connected, ...gateway])])
   const proven = connected.filter(({ peerId }) => choice.history.recent.has(peerId))
   return [...proven, ...connected.filter((root) => rankOf(root) < 2)].slice(0, MAX_RELAYS_OVERLOADED)
 }

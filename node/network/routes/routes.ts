@@ -30,10 +30,10 @@ const REDIALS_MS = 5_000
 
 type Found = Connection | Failure | undefined
 
-/** How a peer's last connection had come about, and when it opened or closed. */
+/** How a peer's last connection had come about, and when it closed. */
 interface LastRoute {
   readonly kind: 'local' | 'dialled' | 'indirect'
-  readonly at: number
+  readonly closedAt: number
 }
 
 /**
@@ -59,7 +59,7 @@ export class Routes implements RelayHistory {
     this.#parts = parts
     this.#handlers = handlers
     node.addEventListener('connection:open', ({ detail }) => this.#onOpen(detail))
-    node.addEventListener('connection:close', ({ detail }) => this.#noteRoute(detail))
+    node.addEventListener('connection:close', ({ detail }) => this.#noteRoute(detail, performance.now()))
   }
 
   /** Until this is called, peers are only dialled. */
@@ -98,7 +98,7 @@ export class Routes implements RelayHistory {
   async bypass(connection: Connection): Promise<boolean> {
     const peer = connection.remotePeer.toString()
     if (this.#route?.map.mayBeRemote(peer) !== true) return false
-    const found = await this.#search(this.#route, peer, false)
+    const found = await this.#search(this.#route, peer, true)
     return isConnection(found) && onDemand.has(found)
   }
 
@@ -139,12 +139,12 @@ export class Routes implements RelayHistory {
 
   #hasJustClosed(peer: string): boolean {
     const last = this.#lastRoutes.get(peer)
-    return last?.kind === 'dialled' && performance.now() - last.at < JUST_CLOSED_MS
+    return last?.kind === 'dialled' && performance.now() - last.closedAt < JUST_CLOSED_MS
   }
 
   /**
    * Dozens of roots look for one that has died, so their searches are brief: each would otherwise dial eight relays. Discovery
-   * repeats its dials, so its first search is brief too, and so are all during an overload.
+   * repeats its dials, so its first search is brief too, and so are all during an overload. A call fails only after a full search.
    */
   async #search(route: RouteParts, peer: string, isCall: boolean): Promise<Found> {
     if (isCall) await route.map.whenKnown(peer)
@@ -155,7 +155,7 @@ export class Routes implements RelayHistory {
     const isRecent = failure !== undefined && performance.now() - failure.at < standsMs
     const found = isRecent ? failure : await this.#joinSearch(route, peer, isBrief)
     const isPartial = !isConnection(found) && found?.isPartial === true
-    return isPartial && isCall && !isBrief ? await this.#joinSearch(route, peer, false) : found
+    return isPartial && isCall ? await this.#joinSearch(route, peer, false) : found
   }
 
   async #joinSearch(route: RouteParts, peer: string, isBrief: boolean): Promise<Found> {
@@ -190,17 +190,12 @@ export class Routes implements RelayHistory {
   }
 
   /** Call it also at the close, because hole punching marks a connection only after it has opened. */
-  #noteRoute(connection: Connection): void {
+  #noteRoute(connection: Connection, closedAt = -Infinity): void {
     if (this.#route === undefined) return
     const address = connection.remoteAddr.toString()
     const isIndirect = isRelayed(address) || punched.has(connection)
     const kind = isIndirect ? 'indirect' : address.startsWith('/unix/') ? 'local' : 'dialled'
-    setNewest(
-      this.#lastRoutes,
-      connection.remotePeer.toString(),
-      { kind, at: performance.now() },
-      MAX_REMEMBERED_ROUTES,
-    )
+    setNewest(this.#lastRoutes, connection.remotePeer.toString(), { kind, closedAt }, MAX_REMEMBERED_ROUTES)
   }
 }
 

@@ -9,15 +9,29 @@ function root(peerId: string, more: object = {}) {
 }
 
 /** What `self` chooses for `target`. @param roundTrips of the roots that it is connected to, in milliseconds */
-function choose(roots: object[], roundTrips: Record<string, number> = {}, recent: string[] = []): string[] {
+function choose(
+  roots: object[],
+  roundTrips: Record<string, number> = {},
+  recent: string[] = [],
+  choice = {},
+): string[] {
   const all = [root('self'), root('target'), ...roots]
-  const state = { registry: { roots: () => all.values() }, liveness: { suspicions: new Map([['suspect', {}]]) } }
+  const state = {
+    registry: { roots: () => all.values(), get: () => root('target', { addrs: PORT }) },
+    liveness: { suspicions: new Map([['suspect', {}]]) },
+  }
   const history = {
-    carrierTo: (peer: string) => (peer in roundTrips ? { muxer: { getRTT: () => roundTrips[peer] } } : undefined),
+    carrierTo: (peer: string) =>
+      peer in roundTrips ? { direction: 'inbound', muxer: { getRTT: () => roundTrips[peer] } } : undefined,
     relayTo: () => undefined,
     recent: new Set(recent),
   }
-  const chosen = chooseRelays({ discovery: { state, self: { id: 'self' } }, history, target: 'target' } as never)
+  const chosen = chooseRelays({
+    discovery: { state, self: { id: 'self' } },
+    history,
+    target: 'target',
+    ...choice,
+  } as never)
   return chosen.roots.map(({ peerId }) => peerId).filter((peerId) => peerId !== 'self')
 }
 
@@ -46,4 +60,12 @@ test('asks few of 200 roots: one that has worked, the oldest, and a neighbour of
   expect(chosen).toHaveLength(MAX_RELAYS_ASKED)
   expect(chosen).toEqual(expect.arrayContaining(['host-150', 'host-0', 'host-1']))
   expect(chosen.some((peerId) => rings.neighbours(() => all as never).has(peerId))).toBe(true)
+})
+
+test('a brief search asks connected roots and the oldest resident one, and in an overload only one that has worked', () => {
+  const adverts = { relay: 'resident' }
+  const hosts = Array.from({ length: 200 }, (_, index) => root(`host-${index}`, { addrs: PORT, inc: index, adverts }))
+  const connected = { 'host-7': 1, 'host-8': 1 }
+  expect(choose(hosts, connected, [], { isBrief: true }).toSorted()).toEqual(['host-0', 'host-7', 'host-8'])
+  expect(choose(hosts, connected, ['host-8'], { isBrief: true, isOverloaded: true })).toEqual(['host-8'])
 })
