@@ -95,8 +95,6 @@ async function mostRoots(): Promise<Reading> {
     await untilCalm()
   }
   await step('the hosts start', () => mesh.start(CODE_HOSTS, { atOnce: AT_ONCE, upTo: CODE_HOSTS }))
-  // The seed, the publisher and the service's hosts serve all others, which a hundredth of a core cannot.
-  for (const root of mesh.roots) root.raisePriority()
   const load = new Load(mesh)
   await step('the service is deployed', () => load.deploy())
   await step('the hosts subscribe', () => load.subscribe())
@@ -125,6 +123,8 @@ async function addRoots(mesh: ManyRoots, load: Load, count: number): Promise<voi
   for (let added = 0; added < count; added += 1) {
     const root = await mesh.add()
     await load.addSubscriber(root)
+    // The seed, the publisher and the service's hosts serve all others, which a hundredth of a core cannot.
+    root.lowerPriority()
     await untilCalm()
   }
 }
@@ -139,7 +139,7 @@ async function callInTurn(load: Load, callers: readonly Root[]): Promise<void> {
 
 /** Goes on after its time limit, since the benchmark then shows what an overloaded mesh does. */
 async function untilCalm(): Promise<void> {
-  const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle + times.nice, 0) / cpus().length
+  const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0) / cpus().length
   for (let second = 0; second < MAX_CALM_WAIT_S; second += 1) {
     const [before, began] = [idleMs(), performance.now()]
     await delay(1_000)
