@@ -14,11 +14,11 @@ import type { AddressBook, KeptRoot } from './address-book.ts'
  * @limit Internal
  */
 export const MAX_REDIALS = 16
-/** Dials of the root whose end has left this one alone, one each second in the profile `lan`. @limit Internal */
+/** Dials of a lost relay, or of the root whose end has left this one alone, one each second in the profile `lan`. @limit Internal */
 export const QUICK_REDIALS = 30
 
 export interface RedialOptions {
-  readonly network: Pick<Network, 'connect' | 'dialAddress'>
+  readonly network: Pick<Network, 'connect' | 'dialAddress' | 'routes'>
   readonly discovery: Pick<Discovery, 'hint' | 'onEvent' | 'report' | 'state'>
   readonly book: Pick<AddressBook, 'roots'>
 }
@@ -48,26 +48,33 @@ export function redialKnownRoots(options: RedialOptions): () => void {
   }
 }
 
-/** Dials a root more often for a while if its end has left this one alone. It may be restarting, and calls are waiting. */
+/**
+ * Dials a root more often for a while if it was this one's relay, or if its end has left this one alone. It may be restarting,
+ * and calls are waiting.
+ */
 function redialLastRoot(options: RedialOptions, closing: AbortSignal): () => void {
-  const { discovery, book } = options
-  let timer: MeshTimer | undefined
+  const { discovery, book, network } = options
+  // The roots behind a lost relay go next, and must not take its place.
+  const timers: { relay?: MeshTimer; other?: MeshTimer } = {}
   const unlisten = discovery.onEvent((event) => {
     if (event.type !== 'down' || event.record.parent !== undefined || endpointsOf(event.record.addrs).length === 0)
       return
     const root = event.record
+    const kind = network.routes.recent.has(root.peerId) ? 'relay' : 'other'
     let dials = 0
-    stopTimer(timer)
-    timer = startMeshInterval(discovery.state.profile.joinRetry, () => {
-      const isAlone = ![root, ...book.roots].some(presenceIn(discovery))
-      if (!isAlone || dials === QUICK_REDIALS || discovery.state.banned.has(root.peerId)) return stopTimer(timer)
+    stopTimer(timers[kind])
+    timers[kind] = startMeshInterval(discovery.state.profile.joinRetry, () => {
+      const isPresent = presenceIn(discovery)
+      const isNeeded = !isPresent(root) && (kind === 'relay' || !book.roots.some(isPresent))
+      if (!isNeeded || dials === QUICK_REDIALS || discovery.state.banned.has(root.peerId))
+        return stopTimer(timers[kind])
       dials += 1
       void redial(options, root, closing)
     })
   })
   return () => {
     unlisten()
-    stopTimer(timer)
+    for (const timer of Object.values(timers)) stopTimer(timer)
   }
 }
 

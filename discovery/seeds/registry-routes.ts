@@ -20,6 +20,11 @@ export function routeMapOf(discovery: Discovery, isOff: boolean): RouteMap {
       if (registry.tombstone(peer) === undefined) await discovery.whenRegistered(peer)
     },
     rootOf: (peer) => registry.get(peer)?.root,
+    onUp: (listener) => {
+      discovery.onEvent((event) => {
+        if (event.type === 'up') listener(event.record.peerId)
+      })
+    },
     plan: async (peer, history, isBrief = false) => {
       const { chooseRelays } = await import('./choose-relays.ts')
       const record = registry.get(peer)

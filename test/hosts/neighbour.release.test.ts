@@ -4,7 +4,7 @@ import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
 import { oldestAndNewest, releasedBuild, releasesSince } from '../support/released.ts'
-import { block, openOnly, translate } from './support/firewall.ts'
+import { block, closePorts, openOnly, translate } from './support/firewall.ts'
 import { startMachines } from './support/machines.ts'
 import { expectCalls, expectRoute, joinWithChild } from './support/neighbours.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
@@ -141,6 +141,27 @@ describe.skipIf(reason !== undefined)(
       await up.waitForExit()
       await startUp(machines, hub)
       await eventually('they talk again', async () => (await a.call('a', 'tryCall', 'b')) === 'answered', 30_000)
+    })
+
+    test('carries a call that was made while it restarted', async () => {
+      using machines = startMachines(3)
+      const [hub, one, two] = machines.hosts as [Host, Host, Host]
+      machines.network.split([one], [two])
+      const up = await startUp(machines, hub)
+      const a = await joinWithChild(machines, one, hub, { name: 'a', listen })
+      const b = await joinWithChild(machines, two, hub, { name: 'b', listen })
+      for (const host of [one, two]) closePorts(host, 'drop')
+      await expectCalls(a, 'a', 'b')
+      process.kill(up.pid, 'SIGTERM')
+      await up.waitForExit()
+      {
+        // So the outcome does not depend on how long the start takes.
+        using _a = freeze(a.program.pid)
+        using _b = freeze(b.program.pid)
+        await startUp(machines, hub)
+      }
+      expect(await a.call('a', 'tryCall', 'b')).toBe('answered')
+      expect([await a.call('a', 'verdicts'), await b.call('b', 'verdicts')]).toEqual([0, 0])
     })
 
     test('waits for a child that computes for longer than a search lasts', async () => {

@@ -40,7 +40,9 @@ export async function openCarrier(
   const reversals = (isDialable(route) ? others : []).map(
     (root) => async (own: AbortSignal) => await reverse(route, await openCarrier(route, root, {}, own), peer, own),
   )
-  await firstWay([dial, ...reversals], signal)
+  // A peer behind a firewall may connect by itself, long before the dial's timeout.
+  const isCarrier = (connection: Connection): boolean => !onDemand.has(connection)
+  await untilConnected(node, peer, signal, async (own) => await firstWay([dial, ...reversals], own), isCarrier)
   const opened = history.carrierTo(peer)
   if (opened === undefined) throw new Error('the connection has closed')
   return opened
@@ -93,11 +95,11 @@ export async function untilConnected(
   peer: string,
   signal: AbortSignal,
   work: (signal: AbortSignal) => Promise<Connection>,
+  counts: (connection: Connection) => boolean = isNotOwnCircuit,
 ): Promise<Connection> {
   const { promise, resolve, reject } = Promise.withResolvers<Connection>()
   const onOpen = ({ detail }: CustomEvent<Connection>): void => {
-    const isOwn = detail.direction === 'outbound' && onDemand.has(detail)
-    if (detail.remotePeer.toString() === peer && !isOwn) resolve(detail)
+    if (detail.remotePeer.toString() === peer && counts(detail)) resolve(detail)
   }
   const ended = new AbortController()
   const unlink = onAbort([signal], reject)
@@ -110,4 +112,8 @@ export async function untilConnected(
     unlink()
     ended.abort(new Error('the peer is connected, or no longer wanted'))
   }
+}
+
+function isNotOwnCircuit(connection: Connection): boolean {
+  return connection.direction === 'inbound' || !onDemand.has(connection)
 }

@@ -55,4 +55,6 @@ export interface RouteMap {
   plan?(peer: string, history: RelayHistory, isBrief?: boolean): Promise<RoutePlan | undefined>
   /** The peer id of a living actor's root. */
   rootOf?(peer: string): string | undefined
+  /** Calls back with the peer id of each actor that joins or returns, for as long as this actor runs. */
+  onUp?(listener: (peer: string) => void): void
 }

@@ -5,6 +5,7 @@ import { addNewest, setNewest } from '../../async/bounded.ts'
 import { describeError } from '../../errors/errors.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { LoopTimer } from '../../scopes/loop-timer.ts'
+import { onAbort } from '../../scopes/on-abort.ts'
 import { carriersTo, onDemand, punched } from '../connections/connection-kinds.ts'
 import { isRefusal } from '../connections/dial-refusal.ts'
 import { DIAL_TIMEOUT_MS, type Dialling, type Libp2pComponents } from '../connections/dialling.ts'
@@ -51,6 +52,8 @@ export class Routes implements RelayHistory {
   /** Direction, relay and peer of the on-demand connections that are about to open. */
   readonly #expected = new Set<string>()
   readonly #lastRoutes = new Map<string, LastRoute>()
+  /** Aborts when the searches so far are out of date, or the actor stops. */
+  #current = new AbortController()
   #route: RouteParts | undefined
 
   constructor(node: Libp2p, dialling: Dialling, parts: Libp2pComponents, handlers: Pick<StreamHandlers, 'handle'>) {
@@ -68,6 +71,7 @@ export class Routes implements RelayHistory {
       addNewest(this.#expected, `${direction} ${relay} ${peer}`, MAX_REMEMBERED_ROUTES)
     const route = { node: this.#node, dialling: this.#dialling, parts: this.#parts, map, expect, history: this }
     this.#route = route
+    map.onUp?.((peer) => this.#onUp(peer))
     this.#dialling.fallBackTo(async (peer, dial, isCall) => await this.#dialOrRelay(route, peer, dial, isCall))
     void this.#handlers.handle(ROUTE_PROTOCOL, (stream, asker) => {
       const serve = async (): Promise<void> =>
@@ -78,6 +82,7 @@ export class Routes implements RelayHistory {
 
   close(): void {
     this.#closing.abort(new Error('the actor is stopping'))
+    this.#current.abort(this.#closing.signal.reason)
   }
 
   carrierTo(peer: string): Connection | undefined {
@@ -110,11 +115,29 @@ export class Routes implements RelayHistory {
     const first = await Promise.race([dial.catch(async () => await search), search])
     if (isConnection(first)) return first
     try {
-      return await dial
+      return await this.#dialOrReturnedRelay(route, peer, dial)
     } catch (cause) {
       if (first === undefined || this.#suggestsDeath(peer, cause, first)) throw cause
       throw new NoRoute(first.text, { cause })
     }
+  }
+
+  /** Waits for a dial after a failed search, and searches again if a relay returns meanwhile. */
+  async #dialOrReturnedRelay(route: RouteParts, peer: string, dial: Promise<Connection>): Promise<Connection> {
+    const { promise, resolve, reject } = Promise.withResolvers<Connection>()
+    let search: Promise<void> | undefined
+    const searchAgain = async (): Promise<void> => {
+      const found = await this.#joinSearch(route, peer, false)
+      if (isConnection(found)) resolve(found)
+    }
+    const unlink = onAbort([this.#current.signal], () => {
+      search = searchAgain()
+    })
+    dial.then(resolve, async (error: unknown) => {
+      await search
+      reject(error)
+    })
+    return await promise.finally(unlink)
   }
 
   /** Waits until a dial has failed, or is late although the peer's system has not accepted it. */
@@ -168,7 +191,9 @@ export class Routes implements RelayHistory {
   async #find(route: RouteParts, peer: string, isBrief: boolean): Promise<Found> {
     try {
       const { findRoute } = await import('./find-route.ts')
-      const found = await findRoute(route, peer, isBrief, this.#closing.signal)
+      const { signal } = this.#current
+      const found = await findRoute(route, peer, isBrief, signal)
+      if (signal !== this.#current.signal && !isConnection(found)) return await this.#find(route, peer, isBrief)
       if (found !== undefined && !isConnection(found))
         setNewest(this.#failures, peer, { ...found, at: performance.now() }, MAX_REMEMBERED_ROUTES)
       return found
@@ -177,6 +202,15 @@ export class Routes implements RelayHistory {
       areaLog('node').warn(`no relay can be sought for ${peer.slice(-8)}: ${describeError(error)}`)
       return undefined
     }
+  }
+
+  /** The searches that began while a relay was restarting have left it out, so they begin again. */
+  #onUp(peer: string): void {
+    if (!this.recent.has(peer) || this.#closing.signal.aborted) return
+    const outdated = this.#current
+    this.#current = new AbortController()
+    this.#failures.clear()
+    outdated.abort(new Error('a relay has returned'))
   }
 
   #onOpen(connection: Connection): void {

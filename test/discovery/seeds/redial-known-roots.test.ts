@@ -91,7 +91,7 @@ test('a root whose end has left this one alone is dialled each second, for a whi
   const root = { peerId: 'old', addrs: ['/ip4/192.0.2.1/tcp/1'] }
   const present: PeerHint[] = []
   const connect = vi.fn<RedialOptions['network']['connect']>(() => new Promise(() => {}))
-  using redials = follow({ connect } as never, [], present)
+  using redials = follow({ connect, routes: { recent: new Set() } } as never, [], present)
   redials.lose(root)
   vi.advanceTimersByTime(60_000)
   expect(connect).toHaveBeenCalledTimes(QUICK_REDIALS)
@@ -100,4 +100,17 @@ test('a root whose end has left this one alone is dialled each second, for a whi
   present.push({ ...root, peerId: 'new' })
   vi.advanceTimersByTime(10_000)
   expect(connect).toHaveBeenCalledTimes(QUICK_REDIALS + 2)
+})
+
+test('a lost relay is dialled each second although other roots are listed, or go after it', () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const at = (peerId: string, n: number): PeerHint => ({ peerId, addrs: [`/ip4/192.0.2.${n}/tcp/1`] })
+  const listed = [at('neighbour', 1)]
+  const connect = vi.fn<RedialOptions['network']['connect']>(() => new Promise(() => {}))
+  using redials = follow({ connect, routes: { recent: new Set(['relay']) } } as never, listed, listed)
+  redials.lose(at('relay', 2))
+  redials.lose(at('behind', 3))
+  vi.advanceTimersByTime(3_000)
+  expect(connect.mock.calls.map(([peerId]) => peerId)).toEqual(['relay', 'relay', 'relay'])
 })
