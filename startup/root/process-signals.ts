@@ -18,6 +18,8 @@ import { isRestartedBySigusr2 } from './nodemon.ts'
 const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const
 type EndingSignal = keyof typeof EXIT_CODES
 const ENDING_SIGNALS = Object.keys(EXIT_CODES) as EndingSignal[]
+/** The time for a resident root's final clean-up after a signal. Docker sends SIGKILL after 10 s. @limit Internal */
+const RESIDENT_STOP_MS = 8_000
 
 /**
  * Signal handling for a root that owns its process. The first terminating signal cancels the root, and sets the exit
@@ -29,6 +31,7 @@ export class ProcessSignals {
   #receivedAt = 0
   #runtime: ActorRuntime | undefined
   #showing = false
+  readonly #cleanUpMs: number
   readonly #isUnderNodemon = isRestartedBySigusr2()
   /** The scope of the root's start, which a terminating signal cancels too. */
   readonly startScope: CancelScope = new CancelScope(currentScope())
@@ -49,7 +52,8 @@ export class ProcessSignals {
   }
   readonly #onSigusr2 = (): void => void this.#restartOrShow()
 
-  constructor() {
+  constructor(isResident: boolean) {
+    this.#cleanUpMs = isResident ? RESIDENT_STOP_MS : 0
     for (const signal of ENDING_SIGNALS) process.on(signal, this.#onEnd)
     // It runs first, so that the program's `once` handler is still counted.
     process.prependListener('SIGUSR2', this.#onSigusr2)
@@ -101,9 +105,10 @@ export class ProcessSignals {
       drainEnd = performance.now() + this.#runtime.drain.limitMs
       await drainUnderWatchdog(this.#runtime)
     }
-    // On a loaded machine the final clean-up needs the time that the drain has left. A main function that ignores its
-    // cancel does not get that time.
-    const notBefore = (): number => (this.isMainRunning ? 0 : drainEnd)
+    // On a loaded machine the final clean-up needs the time that the drain has left, and a resident root has no other
+    // way to extend it. A main function that ignores its cancel does not get that time.
+    const cleanUpEnd = Math.max(drainEnd, this.#receivedAt + this.#cleanUpMs)
+    const notBefore = (): number => (this.isMainRunning ? 0 : cleanUpEnd)
     startStopDeadline(this.#runtime, notBefore, () => {
       const why = `the grace period after ${signal} is over (a nursery's graceMs extends it)`
       warnOfSlowness('nursery', `${why}; cut off: ${this.#listUnfinished()}`)

@@ -49,7 +49,7 @@ export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {
 
 /** {@link run} for options that {@link RUN_OPTIONS} has already checked. */
 export async function runChecked<T>(main: () => T | Promise<T>, options: RunOptions, isResident = false): Promise<T> {
-  const signals = new ProcessSignals()
+  const signals = new ProcessSignals(isResident)
   const unlisten = ignoreUnhandledCancellations()
   const disown = ownProcess()
   const outer = currentScope()

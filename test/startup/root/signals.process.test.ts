@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import { expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { SIGNAL_GRACE_MS } from '../../../nursery/runtime/stop-deadline.ts'
 import { bundled } from '../../support/bundled.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -9,6 +9,7 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { watchProcesses } from '../../support/process-watcher.ts'
 import { type Program, startProgram } from '../../support/program.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
 /** SIGINT and SIGTERM are tested with the orphans. */
 expectNothingLeft()
@@ -119,6 +120,18 @@ test('a root whose promises keep its event loop from turning after a signal is k
   await root.waitForLine('up')
   root.kill('SIGTERM')
   expect(await root.waitForExit(SIGNAL_GRACE_MS + 700)).toEqual({ code: null, signal: 'SIGKILL' })
+})
+
+describe('a resident root', () => {
+  useRuntimeDir()
+
+  test('finishes its clean-up although it gets no CPU time for the usual grace period', async () => {
+    const root = await startProgram(signalled, { args: ['starves', 'busy'] })
+    await root.waitForLine('up')
+    root.kill('SIGTERM')
+    expect(await root.waitForExit()).toEqual({ code: 143, signal: null })
+    expect(root.stderr.join()).not.toContain('grace period')
+  })
 })
 
 test('the error that ended a program is shown although a signal came before everything was gone', async () => {
