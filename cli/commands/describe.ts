@@ -14,7 +14,7 @@ import type { Column } from '../kit/output/table.ts'
 import { shortId, showBytes, showMs, showRef, showTime, showUs, visible } from '../kit/output/text.ts'
 import { FEATURE_VIEWS } from '../feature-views/features.ts'
 
-/** Default timeout in milliseconds. */
+/** The shortest default timeout, in milliseconds. */
 const DESCRIBE_MS = 2_000
 
 /** Prints the details of an actor, or of all that have a name. Returns the exit code. */
@@ -23,7 +23,7 @@ export async function describe(given: string, options: MeshCommandOptions): Prom
     const actors = await mapConcurrently(
       findEach(meshView.members(), [given], true),
       MAX_ASKED_AT_ONCE,
-      async (member) => await readActor(meshView, member, options.timeout ?? DESCRIBE_MS),
+      async (member) => await readActor(meshView, member, options.timeout ?? Math.max(DESCRIBE_MS, meshView.replyMs)),
     )
     if (output.json) await output.document(actors.length === 1 ? actors[0] : actors)
     else await drawActors(actors, output)

@@ -1,4 +1,5 @@
 import type { MeshEvent } from '../../index.ts'
+import { RECALLED_MS } from '../../features/observer/follow-mesh.ts'
 import { filterByIdEnd, includesName } from '../../node/input/names.ts'
 import { isRef } from '../../nursery/events/observed.ts'
 import { CommandError, EXIT } from '../kit/command-error.ts'
@@ -35,7 +36,7 @@ export async function events(typed: readonly string[], options: InspectOptions['
       recent: asked,
       follow,
       ...(given.length === 0 ? {} : { actors }),
-      ...(timeout === undefined ? {} : { timeoutMs: timeout }),
+      timeoutMs: timeout ?? Math.max(RECALLED_MS, meshView.replyMs),
     })
     const isWanted = (event: MeshEvent): boolean => type === undefined || type.includes(event.type)
     const sentences = new Sentences(meshView, timeout)

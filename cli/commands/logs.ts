@@ -1,5 +1,6 @@
 import { styleText } from 'node:util'
 import type { Gap, LogLine, LogLevel, MemberSnapshot } from '../../index.ts'
+import { RECALLED_MS } from '../../features/observer/follow-mesh.ts'
 import type { Condition } from '../../discovery/lookup/conditions.ts'
 import { readHosts } from '../../deploy/rollout/hosts.ts'
 import { ANSWER_MS } from '../../nursery/inspect/ask-all.ts'
@@ -64,7 +65,7 @@ async function openLogs(
     level,
     recent,
     follow,
-    ...(timeout === undefined ? {} : { timeoutMs: timeout }),
+    timeoutMs: timeout ?? Math.max(RECALLED_MS, meshView.replyMs),
     ...(given.length === 0 ? {} : { actors: namesOf(meshView, given, deployed) }),
   }
   return where === undefined ? meshView.observer.logs(request) : logsWhere(meshView, request, where, deployed)

@@ -38,7 +38,7 @@ export async function members(options: MeshCommandOptions): Promise<number> {
 }
 
 /** Pings each root and reports them oldest first. */
-async function readMembers(meshView: MeshView, timeoutMs?: number): Promise<MemberReport[]> {
+async function readMembers(meshView: MeshView, timeoutMs = meshView.replyMs): Promise<MemberReport[]> {
   const all = meshView.members()
   const roots = all.filter(({ parent }) => parent === null)
   const count = new Map<string, number>()

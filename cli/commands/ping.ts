@@ -1,5 +1,5 @@
 import { type ActorRef, type MemberSnapshot, sleep } from '../../index.ts'
-import { ANSWER_MS, askAll } from '../../nursery/inspect/ask-all.ts'
+import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { EXIT } from '../kit/command-error.ts'
 import { findEach } from '../kit/mesh/find-one.ts'
 import { withMesh } from '../kit/mesh/with-mesh.ts'
@@ -60,7 +60,7 @@ function chooseActors(meshView: MeshView, given: readonly string[]): MemberSnaps
 async function measure(
   meshView: MeshView,
   actors: readonly MemberSnapshot[],
-  { count = PINGS, interval = PING_INTERVAL_MS, timeout = ANSWER_MS }: InspectOptions['ping'],
+  { count = PINGS, interval = PING_INTERVAL_MS, timeout = meshView.replyMs }: InspectOptions['ping'],
   onPing?: (line: string) => Promise<void>,
 ): Promise<RoundTrips[]> {
   const tallies = actors.map((actor): Tally => ({ actor, times: [] }))

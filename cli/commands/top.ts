@@ -51,7 +51,8 @@ export async function top(options: InspectOptions['top']): Promise<number> {
   return await withMesh(options, async (meshView, output) => {
     const reader = new MeshReader(meshView)
     const follow = options.follow === true
-    const everybody = { most: MAX_TOP_ASKED, unthrottled: !follow, timeoutMs: options.timeout }
+    const timeoutMs = options.timeout ?? (follow ? undefined : meshView.replyMs)
+    const everybody = { most: MAX_TOP_ASKED, unthrottled: !follow, timeoutMs }
     await reader.read(everybody)
     do {
       await sleep(interval)

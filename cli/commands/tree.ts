@@ -7,9 +7,6 @@ import { type MeshCommandOptions, withMesh } from '../kit/mesh/with-mesh.ts'
 import type { MeshView } from '../kit/mesh/mesh-view.ts'
 import { showName, showRef, visible } from '../kit/output/text.ts'
 
-/** Milliseconds that the actors of a tree have to answer. */
-export const TREE_MS = 1_000
-
 /** The supervision trees of a mesh. `tree --json` prints them, and adds `deployedOn` to each. */
 export interface TreeReport {
   readonly trees: readonly ActorTree[]
@@ -19,8 +16,8 @@ export interface TreeReport {
 
 /** Prints supervision trees with their waits and restarts. Returns the exit code. */
 export async function tree(given: string | undefined, options: MeshCommandOptions): Promise<number> {
-  const timeoutMs = options.timeout ?? TREE_MS
   return await withMesh(options, async (meshView, output) => {
+    const timeoutMs = options.timeout ?? meshView.replyMs
     const report =
       given === undefined ? await readTrees(meshView, timeoutMs) : await readNamed(meshView, given, timeoutMs)
     const members = byId(meshView.members())

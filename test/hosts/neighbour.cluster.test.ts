@@ -4,7 +4,7 @@ import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { startMachines } from './support/machines.ts'
 import { expectCalls, expectRoute, joinWithChild } from './support/neighbours.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
-import { mesh, startUp } from './support/routes.ts'
+import { freeze, mesh, startUp } from './support/routes.ts'
 
 const reason = whyNoNetwork()
 
@@ -26,6 +26,13 @@ describe.skipIf(reason !== undefined)(`a shared neighbour${reason === undefined 
     await expectRoute(a, 'a-child', 'b-child', 'up1')
     expect(await machines.greenroom(one, 'doctor', ...mesh)).toMatch(/b \(\w+\) reaches a \(\w+\).* through up1/)
     expect([await a.call('a', 'verdicts'), await b.call('b', 'verdicts')]).toEqual([0, 0])
+    {
+      using _frozen = freeze(await b.call('b-child', 'pid'))
+      // The time for a reply includes the search for a relay.
+      await expect(machines.greenroom(one, 'ping', 'b-child', '--count', '1', '--json', ...mesh)).rejects.toMatchObject(
+        { stdout: expect.stringContaining('3000 ms') },
+      )
+    }
     await a.stop()
     await b.stop()
   })

@@ -8,6 +8,7 @@ import {
   type Portal,
 } from '../../../index.ts'
 import { guestInvitationOf, readJoinTarget } from '../../../discovery/admission/join-target.ts'
+import { isProfileName, profiles } from '../../../discovery/records/profile.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { findOne } from './find-one.ts'
 
@@ -33,6 +34,12 @@ export class MeshView implements AsyncDisposable {
   /** Whether this is the view of a guest that sees only what it may call. Its gateway is then not among the actors. */
   get isPartial(): boolean {
     return !this.#members.some(({ id }) => id === this.#snapshot.self.id)
+  }
+
+  /** The default time for an actor's first reply. It includes a dial, and between hosts perhaps the search for a relay. */
+  get replyMs(): number {
+    const { profile } = this.#snapshot
+    return profiles[isProfileName(profile) ? profile : 'lan'].dialTimeout
   }
 
   snapshot(): DiscoverySnapshot {
