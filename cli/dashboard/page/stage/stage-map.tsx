@@ -16,6 +16,8 @@ const MAX_DETAILED = 8
 /** Lines of actors beside a root. */
 const MAX_ROWS = 5
 const ROW_HEIGHT = 46
+/** The font size of a root's name, and the width of its widest usual letters in that size. */
+const [NAME_SIZE, NAME_LETTER_WIDTH] = [62, 50]
 
 /** Roots, the connections that they report, and the calls and changes that they have counted. */
 export function StageMap(): VNode {
@@ -84,6 +86,9 @@ function Root({ host, scale }: { host: PlacedHost; scale: number }): VNode {
   const label = isBeside
     ? { x: Math.sign(x) * 100, y: 64 * Math.sin(angle) ** 3, 'text-anchor': x < 0 ? 'end' : 'start' }
     : { y: y < -1 ? -126 : 126, 'text-anchor': 'middle' }
+  const name = fit(root.name, 14)
+  const room = isBeside ? (WIDTH / 2 - Math.abs(x)) / scale - 110 : Infinity
+  const nameSize = NAME_SIZE * Math.min(1, room / (NAME_LETTER_WIDTH * name.length))
   return (
     <g class={`node ${tone}`} transform={`translate(${x} ${y}) scale(${scale})`}>
       {scale === 1 && <Actors actors={tree.slice(1).map(({ actor }) => actor)} side={x < -1 ? -1 : 1} />}
@@ -99,8 +104,8 @@ function Root({ host, scale }: { host: PlacedHost; scale: number }): VNode {
       ) : (
         <text class="count">{count(tree.length)}</text>
       )}
-      <text class="caption" {...label}>
-        {fit(root.name, 14)}
+      <text class="caption" style={{ fontSize: `${nameSize}px` }} {...label}>
+        {name}
       </text>
     </g>
   )
