@@ -36,7 +36,7 @@ export function followLiveness(
       const root = registry.stored(peer)?.record.root ?? peer
       const tombstone = registry.tombstone(root)
       if (tombstone === undefined || !rootTombstones.has(tombstone)) return undefined
-      return `${root === peer ? 'this' : 'its'} root was declared dead: it has crashed, is cut off, or has blocked its event loop for more than ${limitMs} ms; in that case ${ROOT_BLOCK_ADVICE}`
+      return `${root === peer ? 'it' : 'its root'} was declared dead: it has crashed, is cut off, or has blocked its event loop for more than ${limitMs} ms; in that case ${ROOT_BLOCK_ADVICE}`
     },
   })
   return noteLateness

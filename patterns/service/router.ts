@@ -224,7 +224,7 @@ export class Router {
     const count = this.members.select().length
     const why =
       count === 0
-        ? `start an actor with groups: [${group}], or raise waitMs`
+        ? `start an actor with groups: [${group}], or raise waitMs; if one was running, 'greenroom events' shows its end`
         : `it has ${count}, but none matches where: ${inspect(where, { breakLength: Infinity })}`
     return new GreenroomError('NO_MEMBER', `${what}: ${why}`)
   }
