@@ -87,7 +87,7 @@ function Root({ host, scale }: { host: PlacedHost; scale: number }): VNode {
     ? { x: Math.sign(x) * 100, y: 64 * Math.sin(angle) ** 3, 'text-anchor': x < 0 ? 'end' : 'start' }
     : { y: y < -1 ? -126 : 126, 'text-anchor': 'middle' }
   const name = fit(root.name, 14)
-  const room = isBeside ? (WIDTH / 2 - Math.abs(x)) / scale - 110 : Infinity
+  const room = isBeside ? (WIDTH / 2 - Math.abs(x)) / scale - 135 : Infinity
   const nameSize = NAME_SIZE * Math.min(1, room / (NAME_LETTER_WIDTH * name.length))
   return (
     <g class={`node ${tone}`} transform={`translate(${x} ${y}) scale(${scale})`}>
