@@ -35,6 +35,9 @@ export class LaneWindow {
   #bytes = 0
   #inFlight = 0
   #measuredAt = 0
+  /** The bound of the bytes in flight, whatever the rate. */
+  #maxBytes = 0
+  #latest = { bytes: 0, sentAt: 0 }
 
   /**
    * @param ping resolves when the peer has received all that the connection has sent so far
@@ -53,14 +56,18 @@ export class LaneWindow {
   /** Bytes that a lane may send now. Lanes leave a full link to the streams, which would starve otherwise. */
   room(): number {
     if (this.#bytes === 0 || this.#streams.isFull) return 0
-    if (performance.now() - this.#measuredAt > LANE_RATE_MS) this.#bytes = 0
-    return this.#bytes - this.#inFlight
+    const now = performance.now()
+    if (now - this.#measuredAt > LANE_RATE_MS) this.#bytes = 0
+    // A reply can overtake the answer to the ping, so a single value counts as delivered after a round trip.
+    const isDue = this.#inFlight === this.#latest.bytes && now - this.#latest.sentAt >= this.#streams.roundTripMs
+    return isDue ? Math.min(this.#bytes, this.#maxBytes - this.#inFlight) : this.#bytes - this.#inFlight
   }
 
   /** Counts and times a value on a lane. @param written resolves when the connection has taken its last byte */
   async onLane(bytes: number, written: Promise<void>): Promise<void> {
     this.#inFlight += bytes
-    const stopTiming = this.startTiming()
+    this.#latest = { bytes, sentAt: performance.now() }
+    const stopTiming = this.startTiming('lane')
     await stopTiming(written)
     this.#inFlight -= bytes
   }
@@ -69,7 +76,7 @@ export class LaneWindow {
    * Starts to time a value. Call the result once its last byte is queued. The values ahead of it on the lanes count
    * too, and so does all that streams send meanwhile.
    */
-  startTiming(): (written: Promise<void>) => Promise<void> {
+  startTiming(way: 'lane' | 'stream'): (written: Promise<void>) => Promise<void> {
     const onLanes = this.#inFlight
     const streamedBefore = this.#streams.bytesSent
     const start = performance.now()
@@ -82,8 +89,18 @@ export class LaneWindow {
         // The connection has closed, which its lanes report.
         return
       }
-      this.#resize(bytes, performance.now() - start)
+      const ms = performance.now() - start
+      this.#resize(bytes, way === 'stream' ? this.#withoutCreditWait(ms) : ms)
     }
+  }
+
+  /**
+   * A new stream waits a round trip for credit, which would make every long link look slow. If it did not wait, the next
+   * value delays calls by at most one more round trip, as streams do.
+   */
+  #withoutCreditWait(ms: number): number {
+    const { roundTripMs } = this.#streams
+    return Math.max(roundTripMs, ms - roundTripMs)
   }
 
   #resize(bytes: number, ms: number): void {
@@ -91,9 +108,9 @@ export class LaneWindow {
     if (!Number.isFinite(roundTripMs) || ms <= 0) return
     const bytesPerMs = bytes / ms
     const least = bytesPerMs * (roundTripMs + LANE_DELAY_MS)
-    const most = Math.min(MAX_LANE_WINDOW_BYTES, bytesPerMs * (roundTripMs + MAX_LANE_DELAY_MS))
-    const safeForProbes = this.#probeWaitMs() * SLOWEST_BYTES_PER_MS
-    this.#bytes = Math.floor(Math.min(most, safeForProbes, Math.max(least, this.#bytes)))
+    const most = bytesPerMs * (roundTripMs + MAX_LANE_DELAY_MS)
+    this.#maxBytes = Math.floor(Math.min(MAX_LANE_WINDOW_BYTES, this.#probeWaitMs() * SLOWEST_BYTES_PER_MS))
+    this.#bytes = Math.floor(Math.min(most, this.#maxBytes, Math.max(least, this.#bytes)))
     this.#measuredAt = performance.now()
   }
 }

@@ -173,7 +173,7 @@ export class Channel implements CountedStream {
 
   /** Like {@link sendEncoded} for a call's arguments or outcome. It measures whether the next may stay on the lane. */
   async sendValue(body: Uint8Array): Promise<void> {
-    const stopTiming = body.byteLength <= MAX_LANE_BYTES ? this.#link?.laneWindow?.startTiming() : undefined
+    const stopTiming = body.byteLength <= MAX_LANE_BYTES ? this.#link?.laneWindow?.startTiming('stream') : undefined
     await this.sendEncoded(body)
     void stopTiming?.(this.#frames.written())
   }

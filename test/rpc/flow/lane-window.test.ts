@@ -2,7 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { relayAddress, relayedBy } from '../../../node/network/connections/multiaddrs.ts'
 import { startCallingNetwork } from '../../../node/network/network.ts'
-import { LANE_DELAY_MS, LANE_RATE_MS, MAX_LANE_WINDOW_BYTES } from '../../../rpc/flow/lane-window.ts'
+import { LANE_DELAY_MS, LANE_RATE_MS, LaneWindow, MAX_LANE_WINDOW_BYTES } from '../../../rpc/flow/lane-window.ts'
 import { openClient } from '../../../rpc/open-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type InProcessActor, meshInProcess } from '../../support/mesh-in-process.ts'
@@ -14,12 +14,12 @@ const BYTES = 300_000
 
 beforeEach(resetStage)
 
-async function connect(megabits: number, route = 'direct') {
+async function connect(megabits: number, route = 'direct', roundTripMs = ROUND_TRIP_MS) {
   const mesh = await meshInProcess([stage], 2, undefined, [{}, { relays: true }])
   const [a, root] = mesh.actors as [InProcessActor, InProcessActor]
   const b = route === 'direct' ? root : await mesh.add('child', { relay: relayAddress(root.target.addresses) })
   const port = Number(/127\.0\.0\.1\/tcp\/(\d+)/.exec(root.target.addresses.join(' '))![1])
-  const link = await startLockstepLink(port, ROUND_TRIP_MS)
+  const link = await startLockstepLink(port, roundTripMs)
   onTestFinished(async () => {
     await using _ = mesh
     using _link = link
@@ -51,6 +51,43 @@ test('a fast link keeps values of under 1 MiB on the lane', async () => {
   const { streamsFor, echoBytes } = await connect(10_000)
   for (const bytes of [BYTES, 1_000_000, 1_040_000]) expect(await streamsFor(echoBytes(bytes))).toBe(0)
   for (const bytes of [1024 * 1024, 10_000_000]) expect(await streamsFor(echoBytes(bytes))).toBe(2)
+})
+
+test.each([
+  { roundTripMs: 40, megabits: 1_000, bytes: BYTES, streams: 0 },
+  { roundTripMs: 40, megabits: 1_000, bytes: 1_000_000, streams: 0 },
+  { roundTripMs: 150, megabits: 1_000, bytes: BYTES, streams: 0 },
+  { roundTripMs: 40, megabits: 20, bytes: BYTES, streams: 2 },
+  { roundTripMs: 40, megabits: 100, bytes: 1_000_000, streams: 2 },
+])(
+  'at $megabits Mbit/s and $roundTripMs ms, an echo of $bytes bytes takes $streams streams',
+  async ({ roundTripMs, megabits, bytes, streams }) => {
+    const { streamsFor, echoBytes } = await connect(megabits, 'direct', roundTripMs)
+    // The streams' limit has to grow first.
+    for (let i = 0; i < 3; i++) await streamsFor(echoBytes(bytes))
+    for (let i = 0; i < 3; i++) expect(await streamsFor(echoBytes(bytes))).toBe(streams)
+  },
+)
+
+test.each([
+  { probeWaitMs: Infinity, admitted: 2 },
+  { probeWaitMs: 3_000, admitted: 1 },
+])('while pings go unanswered, a window for one value admits $admitted', async ({ probeWaitMs, admitted }) => {
+  let now = 0
+  using _ = vi.spyOn(performance, 'now').mockImplementation(() => now)
+  const ping = vi.fn<() => Promise<void>>(() => new Promise(() => {}))
+  const window = new LaneWindow({ roundTripMs: 40, bytesSent: 0, isFull: false }, ping, () => probeWaitMs)
+  ping.mockResolvedValueOnce()
+  const measured = window.onLane(BYTES, Promise.resolve())
+  now += 45
+  await measured
+  const sentAt: number[] = []
+  for (; now < 500; now += 5) {
+    if (window.room() < BYTES) continue
+    sentAt.push(now)
+    void window.onLane(BYTES, Promise.resolve())
+  }
+  expect(sentAt).toEqual([45, 85].slice(0, admitted))
 })
 
 test('a link that carries probes keeps only what 1 Mbit/s would deliver in their time', async () => {
