@@ -77,6 +77,15 @@ describe('a root probes each target', () => {
     expectEachOnce(rootAmong(13), 3)
   })
 
+  test('in the next round when its digest differs, and in every third once it agrees', () => {
+    const core = rootAmong(30)
+    const target = targetsOf(core)[0]!
+    const { seq, digest } = holdProbe(core, target)
+    core.hear(target, { type: 'ack', seq, digest: { ...digest, count: digest.count + 1 } })
+    expect(sent(core.pass(probe.interval), 'probe').map(({ to }) => to)).toContain(target)
+    expectEachOnce(core, 3)
+  })
+
   test.each<[string, (core: CoreHarness, target: string) => void]>([
     ['is suspected', (core, target) => core.learn([suspect(target, strangersOf(core)[0]!)])],
     ['has answered late', (core, target) => answerAfter(core, target, probe.timeout + 1)],
