@@ -53,7 +53,7 @@ export class Pauses {
 
   /** Returns a replica of a release before 0.6.0, if there is any. Such a replica would ignore a pause. */
   async findOldReplica(): Promise<Member | undefined> {
-    return (await this.#tellAll()).find(isOldReplica)
+    return (await this.#tell(this.#context.peers.all)).find(isOldReplica)
   }
 
   /** Pauses a tenant, or the whole workflow. @throws InvalidArgument, LimitExceeded, StoreFailed */
@@ -70,20 +70,20 @@ export class Pauses {
   }
 
   async #change(message: '$pause' | '$resume', tenant: string | undefined, receipt: Receipt): Promise<void> {
-    const { calls, kind } = this.#context
+    const { calls, kind, peers } = this.#context
     // The receipt keeps an attempt that has hung at another replica from undoing a later change.
     await calls.callOnce({ ...refOf(kind(), PAUSES_KEY), receipt }, message, tenant)
     await this.read()
-    for (const replica of await this.#tellAll())
+    for (const replica of await this.#tell(peers.members))
       areaLog('store').warn(
         `${nameOf(replica)} has not confirmed the pauses of ${kind().name}, and may follow them late`,
       )
   }
 
-  /** Asks the other replicas to read the pauses. Returns the replicas that have not confirmed in time. */
-  async #tellAll(): Promise<Member[]> {
+  /** Asks replicas to read the pauses. Returns those that have not confirmed in time. */
+  async #tell(replicas: readonly Member[]): Promise<Member[]> {
     const { peers, scope } = this.#context
-    const unconfirmed = new Set(peers.all.filter((replica) => !peers.isSelf(replica)))
+    const unconfirmed = new Set(replicas.filter((replica) => !peers.isSelf(replica)))
     const tell = async (replica: Member): Promise<void> => {
       await peers.send(replica, [['pauses']])
       unconfirmed.delete(replica)

@@ -70,6 +70,11 @@ export class QueuePeers {
     this.#options = options
   }
 
+  /** The replicas that may begin a step, also those that are silent or lack their store for now. */
+  get members(): readonly Member[] {
+    return this.#options.replicas.router.members.select()
+  }
+
   /** The replicas that answer and can use their store, of any release. */
   get all(): readonly Member[] {
     return this.#options.replicas.candidates('')

@@ -1,8 +1,12 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { RUN_PAUSE, RUN_QUEUE } from '../../../../durable/admin/builtins.ts'
+import { hasStore } from '../../../../durable/routing/store-group.ts'
 import { waitForActor, type WorkflowOptions } from '../../../../index.ts'
+import { currentRuntime } from '../../../../nursery/runtime/actor-runtime.ts'
 import { ask, askStream } from '../../../../rpc/functions/define-builtin.ts'
+import { eventually } from '../../../support/eventually.ts'
 import { failureOf } from '../../../support/failure-of.ts'
+import { links, refuse, SWITCHED } from '../../fixtures/switched-store.ts'
 import { declare, gate, range, serve, until } from '../support.ts'
 
 const BY_TENANT: WorkflowOptions = { limits: { by: (tenant) => tenant, atOnce: 2 } }
@@ -119,6 +123,17 @@ test('a late attempt of a resume does not undo a later pause', async () => {
       expect(await ask(portal, RUN_QUEUE, 'job')).toMatchObject({ pausedTenants: ['acme'] })
     }
   })
+})
+
+test('a pause also asks a replica that has lost its store, and names it if it cannot confirm', async () => {
+  const { job } = declareJob(BY_TENANT)
+  const { act, replicas, log } = await serve([job], { count: 2, store: SWITCHED })
+  onTestFinished(() => links.clear())
+  links.set('b', { before: refuse })
+  const withStore = () => [...currentRuntime().discovery.state.registry.actors()].filter(hasStore)
+  await replicas[0]!.act(() => eventually('only a has its store', () => withStore().length === 1))
+  await act(() => job.pause('acme'))
+  expect(log).toContainEqual(expect.stringMatching(/\bb\b.* has not confirmed the pauses of job/))
 })
 
 test('a pause or a resume with a wrong tenant is refused', async () => {
