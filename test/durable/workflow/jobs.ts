@@ -1,8 +1,9 @@
 // The caller of fixtures/limited-jobs.ts. It keeps each queue at its limits.
 import { setTimeout as pause } from 'node:timers/promises'
+import { START_ORDER_MS } from '../../../durable/workflow/queue/start-sorter.ts'
 import { type Rng, seeded, wholeBetween } from '../../simulator/rng.ts'
 import type { Postgres } from '../../support/postgres.ts'
-import type { declareJobs, JobName } from './fixtures/limited-jobs.ts'
+import type { declareJobs, JobName, JobPlan } from './fixtures/limited-jobs.ts'
 import { LEFT_PAUSED, PAUSED_TENANT, type PauseMark, TURN_TENANTS } from './job-laws.ts'
 import { Requests } from './requests.ts'
 import { range } from './support.ts'
@@ -13,6 +14,8 @@ const SLOT_TENANTS = ['a', 'b', 'c', 'd', PAUSED_TENANT].flatMap((tenant) => [te
 const SECOND_TENANTS = ['a', 'b', 'c']
 const MINUTE_TENANTS = ['a', 'b'].flatMap((tenant) => Array.from({ length: 8 }, () => tenant))
 const TURN_ROUNDS = 5
+/** A sleep or a retry would use a turn that the law does not count. */
+const IN_ONE_SLOT = { sleepsFirst: false, failsAtFirst: false }
 const MAX_STEP_MS = 600
 
 /** Use it as an actor. */
@@ -62,9 +65,14 @@ export class Jobs {
     this.#isStopping = true
   }
 
+  /** After a takeover, recent starts wait for their order, and other tenants rightly get the slots. So these jobs age first. */
   async #fillTurns(): Promise<void> {
+    const { turnJob } = this.#workflows
+    await persistently(() => turnJob.pause())
     for (const _ of range(TURN_ROUNDS))
-      await Promise.all(range(TURN_TENANTS).map((tenant) => this.#start('turnJob', `${tenant}`)))
+      await Promise.all(range(TURN_TENANTS).map((tenant) => this.#start('turnJob', `${tenant}`, IN_ONE_SLOT)))
+    await pause(2 * START_ORDER_MS)
+    await persistently(() => turnJob.resume())
   }
 
   async #repeatRequests(): Promise<void> {
@@ -94,10 +102,15 @@ export class Jobs {
     }
   }
 
-  async #start(name: JobName, tenant: string): Promise<string> {
+  async #start(name: JobName, tenant: string, fixed?: Partial<JobPlan>): Promise<string> {
     const random = this.#random
     const key = `${this.#started++}`
-    const plan = { ms: wholeBetween(random, 0, MAX_STEP_MS), sleepsFirst: random() < 0.2, failsAtFirst: random() < 0.3 }
+    const plan = {
+      ms: wholeBetween(random, 0, MAX_STEP_MS),
+      sleepsFirst: random() < 0.2,
+      failsAtFirst: random() < 0.3,
+      ...fixed,
+    }
     const workflow = this.#workflows[name]
     if (this.#started % 2 === 0) await persistently(() => workflow.get(key).start(tenant, plan))
     else await persistently(() => workflow.startMany([[key, tenant, plan]]))
