@@ -92,7 +92,7 @@ export const mutations: readonly KnownMutation[] = [
       nodes: 5,
       faults: ['weather', 'arbiterLeaves', 'crashArbiter', 'partition', 'slowPlace', 'newRoot'],
     },
-    seed: 18,
+    seed: 1,
   },
   {
     rule: 'who finds out whether it was cut off does not elect itself meanwhile',
@@ -342,7 +342,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'return fromChild && kept.record.parent === undefined',
     replace: 'return false',
     scenario: backAgain,
-    seed: 2,
+    seed: 1,
   },
   {
     rule: 'who was stopped gives others more time on waking',
@@ -447,7 +447,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'state.exitedRoots.get(peerId) === end.inc && ',
     replace: '',
     plan: firewalls,
-    seed: 15,
+    seed: 4,
   },
   {
     rule: 'refusals free no claim',
@@ -457,7 +457,7 @@ export const mutations: readonly KnownMutation[] = [
       links.onDialled(turn, input.peerId, input.outcome)
       if (before && !state.registry.get(input.peerId)) claims.sendLastRenewal(turn, before.peerId, before.inc)\n`,
     plan: firewalls,
-    seed: 7,
+    seed: 3,
   },
   {
     rule: 'a root is declared dead for refusals only once',
