@@ -77,6 +77,13 @@ describe('a root probes each target', () => {
     expectEachOnce(rootAmong(13), 3)
   })
 
+  test('in every round if it is the arbiter', () => {
+    const core = rootAmong(30)
+    const arbiter = targetsOf(core)[0]!
+    core.hear(arbiter, { type: 'facts', facts: [], claim: { token: { term: 9, inc: 1, peerId: arbiter }, held: true } })
+    expect(sent(core.pass(3 * probe.interval), 'probe').filter(({ to }) => to === arbiter)).toHaveLength(3)
+  })
+
   test('in the next round when its digest differs, and in every third once it agrees', () => {
     const core = rootAmong(30)
     const target = targetsOf(core)[0]!
