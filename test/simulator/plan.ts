@@ -1,3 +1,4 @@
+import { MAX_ELECTORS } from '../../discovery/core/state/quorum.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import type { ProfileName } from '../../discovery/records/profile.ts'
 import { faults, usualFaults } from './faults/all.ts'
@@ -119,8 +120,8 @@ const newcomers: readonly FaultName[] = ['newRoot', 'joinStorm', 'seedsLost']
  */
 function electorsAmong(roots: readonly Happening[], rng: Rng): readonly string[] | number {
   // with more that want to be electors than were declared there is no electorate, which has to be tried as well
-  if (rng() < 0.3) return Math.min(15, roots.length)
-  if (rng() < 0.15) return wholeBetween(rng, Math.floor(roots.length / 2) + 1, roots.length)
+  if (rng() < 0.3) return Math.min(MAX_ELECTORS, roots.length)
+  if (rng() < 0.15) return Math.min(MAX_ELECTORS, wholeBetween(rng, Math.floor(roots.length / 2) + 1, roots.length))
   const size = Math.min(roots.length, pick(rng, [1, 3, 3, 4, 5, 5]) ?? 3)
   return shuffled(rng, roots)
     .slice(0, size)
