@@ -78,13 +78,19 @@ export async function contend(holder: Program, waiter: Program, where: 'root' | 
   await waiter.waitForLine('claiming')
 }
 
-/** Waits until the holder has stopped and a successor has begun. Expects no overlap, and returns both tenures. */
+/** Like {@link untilHandover}, and expects no overlap and a higher token. */
 export async function expectHandover(holder: Program, ...successors: Program[]): Promise<[Tenure, Tenure]> {
+  const tenures = await untilHandover(holder, ...successors)
+  expect(brokenTenures(tenures)).toEqual([])
+  return tenures
+}
+
+/** Waits until the holder has stopped and a successor has begun. Returns both tenures. */
+export async function untilHandover(holder: Program, ...successors: Program[]): Promise<[Tenure, Tenure]> {
   await Promise.any(successors.map(untilHeld))
   await Promise.any([holder.waitForLine(/^lost$/, HANDOVER_MS), holder.waitForExit(HANDOVER_MS)])
   const lines = [holder, ...successors].flatMap(({ stdout }) => stdout.filter((line) => line.startsWith('{')))
   const tenures = tenuresOf(lines.map((line) => JSON.parse(line) as Held))
-  expect(brokenTenures(tenures)).toEqual([])
   expect(tenures).toHaveLength(2)
   return tenures as [Tenure, Tenure]
 }

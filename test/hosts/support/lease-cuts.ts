@@ -7,7 +7,16 @@ import { INSTALL_MS } from '../../support/installed.ts'
 import type { Program } from '../../support/program.ts'
 import { type Release } from '../../support/released.ts'
 import { sideBySide } from '../../support/side-by-side.ts'
-import { contend, expectHandover, meet, meshHosts, type Side, startClaimant, untilHeld } from './claimants.ts'
+import {
+  contend,
+  expectHandover,
+  meet,
+  meshHosts,
+  type Side,
+  startClaimant,
+  untilHandover,
+  untilHeld,
+} from './claimants.ts'
 import { block, type Verdict } from './firewall.ts'
 import { monotonic } from './monotonic.ts'
 import { type Host, whyNoNetwork } from './network.ts'
@@ -72,7 +81,10 @@ export async function cutOffArbiter(
     machines.hosts.filter((other) => other !== host),
     verdict,
   )
-  await expectHandover(arbiter, ...voters)
+  const [before, after] = await untilHandover(arbiter, ...voters)
+  expect(after.from).toBeGreaterThan(before.until)
+  // In a mesh that this build began, the tokens of earlier releases sort below.
+  expect(after.token > before.token).toBe(ofVoters.release === undefined)
 }
 
 /** Defines the tests of leases between this build and a release. */
