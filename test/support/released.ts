@@ -53,12 +53,26 @@ export function oldestAndNewest(releases: readonly Release[]): Release[] {
 /** The folder of a release's sources and dependencies. Import its `index.ts`, or run its `cli/index.ts`. */
 export async function releasedBuild(release: Release = '0.1.0'): Promise<string> {
   const commit = RELEASES[release]
-  return await cachedFolder(commit, async (folder) => {
+  const build = await cachedFolder(commit, async (folder) => {
     const archive = join(folder, 'sources.tar')
     await execute('git', ['archive', '--output', archive, commit], checkout)
     await execute('tar', ['-xf', archive], folder)
     await rm(archive)
     await installWithoutTools(folder)
+  })
+  await prepareBundle(build, release)
+  return build
+}
+
+/**
+ * Builds the bundle of a release's children. Otherwise the first root to start a child would build it, and block long
+ * enough to be declared dead. The bundle's key has the build's final path, so an empty folder marks this step as done.
+ */
+async function prepareBundle(build: string, release: Release): Promise<void> {
+  const entry = release === '0.1.0' ? './nursery/child-entry.ts' : './nursery/process/child-entry.ts'
+  const script = `await (await import('${entry}')).prepareChildEntry()`
+  await cachedFolder(`bundle of ${build} for ${process.version}`, async () => {
+    await execute(process.execPath, ['--input-type=module', '--eval', script], build)
   })
 }
 
