@@ -1,4 +1,4 @@
-// Long: each seed starts up to eight hosts, and waits for calls to go around a broken link.
+// Alone: each seed runs up to eight hosts. A busy neighbour stalls their roots until one is declared dead.
 import { fixedSeeds } from '../../support/seeds.ts'
 import { testSeeds } from './support/test-seeds.ts'
 

@@ -45,7 +45,7 @@ export async function play(scenario: Scenario, release?: Release): Promise<Resul
   // No release has `singleton` yet.
   const hasSingleton = release === undefined
   const tasks = {
-    root: ['reportDeaths', 'listen', 'holdClaim'],
+    root: ['reportDeaths', 'reportStalls', 'listen', 'holdClaim'],
     child: ['listen', hasSingleton ? 'runSingleton' : 'holdClaim'],
   } as const
   using world = new World(scenario.sites, { tasks, build: release && (await releasedBuild(release)) })
