@@ -1,14 +1,12 @@
 import { isExternalAddress, isRelayed } from '../../node/network/connections/multiaddrs.ts'
 import { roundTripOf } from '../../node/network/libp2p-internals/connection-fields.ts'
-import type { RelayHistory } from '../../node/network/routes/route-map.ts'
+import type { RelayHistory, SearchWidth } from '../../node/network/routes/route-map.ts'
 import { Rings } from '../core/state/rings.ts'
 import type { ActorRecord } from '../records/record.ts'
 import type { Discovery } from '../shell/discovery.ts'
 
 /** Roots that one search for a route asks. @limit Connections */
 export const MAX_RELAYS_ASKED = 8
-/** Roots that a brief search asks in an overloaded mesh. @limit Internal */
-const MAX_RELAYS_OVERLOADED = 1
 /** Round trips below this many milliseconds count as equal. Above it, each doubling counts. */
 const NEAR_MS = 8
 
@@ -17,9 +15,7 @@ interface Choice {
   readonly history: RelayHistory
   /** The peer id of the root whose tree is sought. */
   readonly target: string
-  /** Whether to avoid new connections, because the target has probably died. */
-  readonly isBrief: boolean
-  readonly isOverloaded: boolean
+  readonly width: SearchWidth
 }
 
 /**
@@ -47,7 +43,7 @@ export function chooseRelays(choice: Choice): { roots: ActorRecord[]; isPartial:
     // A root is tried as a near one until its distance is known.
     return Math.ceil(Math.log2(Math.max(1, ((carrier && roundTripOf(carrier)) ?? 0) / NEAR_MS)))
   }
-  const isPartial = choice.isBrief && others.length > MAX_RELAYS_ASKED && areBothOpen(choice, others)
+  const isPartial = choice.width !== 'any' && others.length > MAX_RELAYS_ASKED && areBothOpen(choice, others)
   const likely = isPartial ? mostLikelyConnected(choice, others) : mostLikely(choice, others)
   const asked = likely.toSorted((a, b) => rankOf(a) - rankOf(b) || distanceOf(a) - distanceOf(b))
   return { roots: [...new Set([...ends, ...asked])], isPartial }
@@ -68,9 +64,9 @@ function mostLikelyConnected(choice: Choice, candidates: readonly ActorRecord[])
     .filter((root) => rankOf(root) === 0)
     .toSorted((a, b) => a.inc - b.inc)
     .slice(0, 1)
-  if (!choice.isOverloaded) return mostLikely(choice, [...new Set([...connected, ...gateway])])
+  if (choice.width === 'connected') return mostLikely(choice, [...new Set([...connected, ...gateway])])
   const proven = connected.filter(({ peerId }) => choice.history.recent.has(peerId))
-  return [...proven, ...connected.filter((root) => rankOf(root) < 2)].slice(0, MAX_RELAYS_OVERLOADED)
+  return [...proven, ...connected.filter((root) => rankOf(root) < 2)].slice(0, 1)
 }
 
 /** In a large mesh, the roots that are most likely connected to the target. The rest differ from search to search. */

@@ -8,11 +8,10 @@ import type { Discovery } from '../shell/discovery.ts'
 export function routeMapOf(discovery: Discovery, isOff: boolean): RouteMap {
   const { self, root } = discovery
   const { registry } = discovery.state
-  const isOverloaded = (): boolean => isShortOfTime(discovery.state, discovery.now())
   return {
     name: showActor(self),
     isOff,
-    isOverloaded,
+    isOverloaded: () => isShortOfTime(discovery.state, discovery.now()),
     planner: () => (root === self.id ? undefined : root),
     mayBeRemote: (peer) =>
       registry.get(peer)?.root !== root && registry.roots().some(({ addrs }) => addrs.some(isExternalAddress)),
@@ -25,17 +24,11 @@ export function routeMapOf(discovery: Discovery, isOff: boolean): RouteMap {
         if (event.type === 'up') listener(event.record.peerId)
       })
     },
-    plan: async (peer, history, isBrief = false) => {
+    plan: async (peer, history, width = 'any') => {
       const { chooseRelays } = await import('./choose-relays.ts')
       const record = registry.get(peer)
       if (record === undefined) return undefined
-      const { roots, isPartial } = chooseRelays({
-        discovery,
-        history,
-        target: record.root,
-        isBrief,
-        isOverloaded: isOverloaded(),
-      })
+      const { roots, isPartial } = chooseRelays({ discovery, history, target: record.root, width })
       const relays = roots.filter(({ peerId }) => peerId !== peer)
       return {
         name: record.name,

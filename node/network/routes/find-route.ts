@@ -6,7 +6,7 @@ import { isRelayed, relayedBy, withPeer } from '../connections/multiaddrs.ts'
 import { firstWay, isDialable, openCarrier, reverse, type RouteParts, untilConnected } from './carriers.ts'
 import { describeNoRoute, type Refusal } from './no-route.ts'
 import { ask } from './requests.ts'
-import type { RoutePlan, Stop } from './route-map.ts'
+import type { RoutePlan, SearchWidth, Stop } from './route-map.ts'
 
 /** The time to find a route. It starts again while the peer is alive and only busy. @limit Connections */
 export const ROUTE_SEARCH_MS = 8_000
@@ -17,7 +17,7 @@ export interface Failure {
   readonly text: string
   /** Whether a relay has a connection to the peer, or could not tell. */
   readonly mayBeAlive: boolean
-  /** Whether a search that is not brief would ask further relays. */
+  /** Whether a wider search would ask further relays. */
   readonly isPartial?: boolean
 }
 
@@ -31,10 +31,10 @@ const SIGNS_OF_LIFE: ReadonlySet<Refusal> = new Set(['too-far', 'full', 'peer-of
 export async function findRoute(
   route: RouteParts,
   peer: string,
-  isBrief: boolean,
+  width: SearchWidth,
   signal: AbortSignal,
 ): Promise<Connection | Failure | undefined> {
-  const search = new RouteSearch(route, peer, isBrief)
+  const search = new RouteSearch(route, peer, width)
   const { node, dialling } = route
   const keepWaiting = (): boolean => dialling.isAccepted(peer) && dialling.liveness.isAlive(peer)
   const run = async (limit: AbortSignal): Promise<Connection> =>
@@ -50,7 +50,7 @@ export async function findRoute(
 class RouteSearch {
   readonly #route: RouteParts
   readonly #peer: string
-  readonly #isBrief: boolean
+  readonly #width: SearchWidth
   readonly #refusals = new Map<Stop, Refusal>()
   /** Aborts when the peer's own root cannot connect to it. */
   readonly #gone = new AbortController()
@@ -58,10 +58,10 @@ class RouteSearch {
   /** Why there is no plan, although the peer may be alive. */
   #unplanned: string | undefined
 
-  constructor(route: RouteParts, peer: string, isBrief: boolean) {
+  constructor(route: RouteParts, peer: string, width: SearchWidth) {
     this.#route = route
     this.#peer = peer
-    this.#isBrief = isBrief
+    this.#width = width
   }
 
   async run(signal: AbortSignal): Promise<Connection> {
@@ -93,7 +93,7 @@ class RouteSearch {
   async #getPlan(signal: AbortSignal): Promise<RoutePlan | undefined> {
     const { map, history } = this.#route
     const planner = map.planner()
-    if (planner === undefined) return await map.plan?.(this.#peer, history, this.#isBrief)
+    if (planner === undefined) return await map.plan?.(this.#peer, history, this.#width)
     const root = `the root ${planner.slice(-8)}, which chooses its relays,`
     this.#unplanned = `${root} has not answered: try again`
     const connection = await openCarrier(this.#route, planner, {}, signal)

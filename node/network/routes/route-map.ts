@@ -19,7 +19,7 @@ export interface RoutePlan {
   readonly isOff: boolean
   /** The roots to ask, best first. */
   readonly relays: readonly Stop[]
-  /** Whether a brief search has left out roots that it would have to dial. */
+  /** Whether the width has left out roots that a wider search would ask. */
   readonly isPartial?: boolean
 }
 
@@ -32,6 +32,12 @@ export interface RelayHistory {
   /** The relays of the latest on-demand connections, the newest last. */
   readonly recent: ReadonlySet<string>
 }
+
+/**
+ * The relays that a search asks: any that may help, only those that are already connected, or one of those. The last two
+ * apply only between roots with ports in a large mesh.
+ */
+export type SearchWidth = 'any' | 'connected' | 'one'
 
 /** What routing needs to know of the mesh. */
 export interface RouteMap {
@@ -47,12 +53,8 @@ export interface RouteMap {
   mayBeRemote(peer: string): boolean
   /** Waits briefly for an unknown peer's record, because a portal can arrive before it. */
   whenKnown(peer: string): Promise<void>
-  /**
-   * Only for roots. Resolves to undefined if the peer is not a living actor.
-   *
-   * @param isBrief whether the plan should avoid new connections, because the peer has probably died
-   */
-  plan?(peer: string, history: RelayHistory, isBrief?: boolean): Promise<RoutePlan | undefined>
+  /** Only for roots. Resolves to undefined if the peer is not a living actor. The default width is `any`. */
+  plan?(peer: string, history: RelayHistory, width?: SearchWidth): Promise<RoutePlan | undefined>
   /** The peer id of a living actor's root. */
   rootOf?(peer: string): string | undefined
   /** Calls back with the peer id of each actor that joins or returns, for as long as this actor runs. */

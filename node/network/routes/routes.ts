@@ -15,7 +15,7 @@ import type { StreamHandlers } from '../stream-handlers.ts'
 import type { RouteParts } from './carriers.ts'
 import type { Failure } from './find-route.ts'
 import { NoRoute } from './no-route.ts'
-import { type RelayHistory, ROUTE_PROTOCOL, type RouteMap } from './route-map.ts'
+import { type RelayHistory, ROUTE_PROTOCOL, type RouteMap, type SearchWidth } from './route-map.ts'
 
 /** How long a dial may go unanswered before a relay is tried beside it. @limit Connections */
 const RELAY_AFTER_MS = 500
@@ -127,7 +127,7 @@ export class Routes implements RelayHistory {
     const { promise, resolve, reject } = Promise.withResolvers<Connection>()
     let search: Promise<void> | undefined
     const searchAgain = async (): Promise<void> => {
-      const found = await this.#joinSearch(route, peer, false)
+      const found = await this.#joinSearch(route, peer, 'any')
       if (isConnection(found)) resolve(found)
     }
     const unlink = onAbort([this.#current.signal], () => {
@@ -165,35 +165,40 @@ export class Routes implements RelayHistory {
     return last?.kind === 'dialled' && performance.now() - last.closedAt < JUST_CLOSED_MS
   }
 
-  /**
-   * Dozens of roots look for one that has died, so their searches are brief: each would otherwise dial eight relays. Discovery
-   * repeats its dials, so its first search is brief too, and so are all during an overload. A call fails only after a full search.
-   */
+  /** A call fails only after a search that may ask any relay. */
   async #search(route: RouteParts, peer: string, isCall: boolean): Promise<Found> {
     if (isCall) await route.map.whenKnown(peer)
     const failure = this.#failures.get(peer)
-    const hasJustClosed = this.#hasJustClosed(peer)
-    const isBrief = hasJustClosed || (!isCall && (failure === undefined || route.map.isOverloaded?.() === true))
-    const standsMs = hasJustClosed && !isCall && failure?.isPartial === true ? REDIALS_MS : NO_ROUTE_MS
+    const standsMs = this.#hasJustClosed(peer) && !isCall && failure?.isPartial === true ? REDIALS_MS : NO_ROUTE_MS
     const isRecent = failure !== undefined && performance.now() - failure.at < standsMs
-    const found = isRecent ? failure : await this.#joinSearch(route, peer, isBrief)
+    const found = isRecent ? failure : await this.#joinSearch(route, peer, this.#widthOf(route, peer, isCall))
     const isPartial = !isConnection(found) && found?.isPartial === true
-    return isPartial && isCall ? await this.#joinSearch(route, peer, false) : found
+    return isPartial && isCall ? await this.#joinSearch(route, peer, 'any') : found
   }
 
-  async #joinSearch(route: RouteParts, peer: string, isBrief: boolean): Promise<Found> {
-    const search =
-      this.#searches.get(peer) ?? this.#find(route, peer, isBrief).finally(() => this.#searches.delete(peer))
+  /**
+   * Dozens of roots look for one that has died, and each would otherwise dial eight relays. Their failure ends in a verdict,
+   * so one relay is too few even in an overload: the same firewall may block it. Discovery repeats its other dials.
+   */
+  #widthOf({ map }: RouteParts, peer: string, isCall: boolean): SearchWidth {
+    if (this.#hasJustClosed(peer)) return 'connected'
+    if (isCall) return 'any'
+    if (map.isOverloaded?.() === true) return 'one'
+    return this.#failures.has(peer) ? 'any' : 'connected'
+  }
+
+  async #joinSearch(route: RouteParts, peer: string, width: SearchWidth): Promise<Found> {
+    const search = this.#searches.get(peer) ?? this.#find(route, peer, width).finally(() => this.#searches.delete(peer))
     this.#searches.set(peer, search)
     return await search
   }
 
-  async #find(route: RouteParts, peer: string, isBrief: boolean): Promise<Found> {
+  async #find(route: RouteParts, peer: string, width: SearchWidth): Promise<Found> {
     try {
       const { findRoute } = await import('./find-route.ts')
       const { signal } = this.#current
-      const found = await findRoute(route, peer, isBrief, signal)
-      if (signal !== this.#current.signal && !isConnection(found)) return await this.#find(route, peer, isBrief)
+      const found = await findRoute(route, peer, width, signal)
+      if (signal !== this.#current.signal && !isConnection(found)) return await this.#find(route, peer, width)
       if (found !== undefined && !isConnection(found))
         setNewest(this.#failures, peer, { ...found, at: performance.now() }, MAX_REMEMBERED_ROUTES)
       return found

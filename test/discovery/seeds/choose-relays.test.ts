@@ -13,7 +13,7 @@ function choose(
   roots: object[],
   roundTrips: Record<string, number> = {},
   recent: string[] = [],
-  choice = {},
+  width = 'any',
 ): string[] {
   const all = [root('self'), root('target'), ...roots]
   const state = {
@@ -30,7 +30,7 @@ function choose(
     discovery: { state, self: { id: 'self' } },
     history,
     target: 'target',
-    ...choice,
+    width,
   } as never)
   return chosen.roots.map(({ peerId }) => peerId).filter((peerId) => peerId !== 'self')
 }
@@ -62,10 +62,10 @@ test('asks few of 200 roots: one that has worked, the oldest, and a neighbour of
   expect(chosen.some((peerId) => rings.neighbours(() => all as never).has(peerId))).toBe(true)
 })
 
-test('a brief search asks connected roots and the oldest resident one, and in an overload only one that has worked', () => {
+test('a narrow search asks connected roots and the oldest resident one, or only one that has worked', () => {
   const adverts = { relay: 'resident' }
   const hosts = Array.from({ length: 200 }, (_, index) => root(`host-${index}`, { addrs: PORT, inc: index, adverts }))
   const connected = { 'host-7': 1, 'host-8': 1 }
-  expect(choose(hosts, connected, [], { isBrief: true }).toSorted()).toEqual(['host-0', 'host-7', 'host-8'])
-  expect(choose(hosts, connected, ['host-8'], { isBrief: true, isOverloaded: true })).toEqual(['host-8'])
+  expect(choose(hosts, connected, [], 'connected').toSorted()).toEqual(['host-0', 'host-7', 'host-8'])
+  expect(choose(hosts, connected, ['host-8'], 'one')).toEqual(['host-8'])
 })

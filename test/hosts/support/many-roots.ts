@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { constants, getPriority, setPriority, tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import type { ProfileName } from '../../../discovery/records/profile.ts'
 import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
 import { fixtureScript } from '../../support/fixture-source.ts'
@@ -55,6 +56,13 @@ export class Root {
 
   kill(): void {
     this.#child.kill('SIGKILL')
+  }
+
+  /** Stops the process for a while. The root then considers itself short of CPU time. */
+  async stall(ms: number): Promise<void> {
+    this.#child.kill('SIGSTOP')
+    await delay(ms)
+    this.#child.kill('SIGCONT')
   }
 
   /** Gives this root about a tenth of another's share of a saturated machine. On Linux, each thread has its own priority. */
