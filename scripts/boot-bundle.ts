@@ -67,7 +67,7 @@ function inEveryActor(sources: string, extension: string): (file: string) => boo
     join(sources, folder, sep),
   )
   const subPaths = SUB_PATHS.map((name) => join(sources, name + extension))
-  const apart = [...folders, ...subPaths, join(sources, 'node/network/libp2p-internals/delay-input')]
+  const apart = [...folders, ...subPaths]
   // Nearly every command observes, and nearly every named root uses the network's features.
   const common = ['observer', 'network'].map((folder) => join(sources, 'features', folder, sep))
   const isApart = (file: string): boolean => apart.some(contains(file)) && !common.some(contains(file))

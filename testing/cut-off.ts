@@ -1,5 +1,5 @@
 import { InvalidArgument } from '../node/errors/errors.ts'
-import { delayInput } from '../node/network/libp2p-internals/delay-input.ts'
+import { delayInput } from '../node/network/libp2p-internals/transport-input.ts'
 import { outsideScopes } from '../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
 import { LiveActor, runningActors, type TestActor } from './test-actor.ts'

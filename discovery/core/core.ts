@@ -22,7 +22,7 @@ import { onProbe, onProbeRequest } from './swim/indirect-probes.ts'
 import { onRoll, onRollCall, restoreVotes } from './election/elector-roll.ts'
 import { ownRecord, type CoreState, type Turn } from './state/state.ts'
 import { raiseTermOffset } from './state/term-offset.ts'
-import { onSuspicionTimer, reviewSuspicions } from './swim/suspicion.ts'
+import { onReceived, onSuspicionTimer, reviewSuspicions } from './swim/suspicion.ts'
 import * as sync from './swim/sync.ts'
 import { applyChanges, declareDead, onBanned } from './swim/verdict.ts'
 import { onPreVote, onVote } from './election/voter.ts'
@@ -117,6 +117,9 @@ function dispatch(turn: Turn, input: Exclude<Input, { type: 'start' }>): void {
       return
     case 'subscribed':
       if (state.links.has(input.peerId)) sync.startSync(turn, input.peerId)
+      return
+    case 'received':
+      onReceived(turn, input.peerId)
       return
     case 'disconnected':
       links.onDisconnected(turn, input.peerId)

@@ -31,6 +31,7 @@ import type { Adverts } from '../records/adverts.ts'
 import { type ActorRecord, openRecord, type SignedRecord } from '../records/record.ts'
 import type { LeadershipSnapshot } from './snapshot.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
+import { SuspectInput } from './suspect-input.ts'
 import { newTraffic } from './traffic.ts'
 import { LocalRoots } from './local-roots.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
@@ -76,6 +77,7 @@ class Shell implements Discovery {
   readonly #gossip: MeshGossip | undefined
   /** Roots only. */
   readonly #gossipNeighbours: GossipNeighbours | undefined
+  readonly #suspects: SuspectInput
   readonly #record: OwnRecord
   readonly #listeners = new Set<(event: Observation) => void>()
   readonly #log = areaLog('discovery')
@@ -105,6 +107,9 @@ class Shell implements Discovery {
     const onTimer = followLiveness(options.network.liveness, this, () => this.#core.overdueMs())
     this.#core = new CoreLoop(this.state, (effect) => this.#perform(effect), onTimer)
     this.#handlers = new EventHandlers(this.state, options)
+    this.#suspects = new SuspectInput(options.network, this.state.liveness, (peerId) =>
+      this.#core.feed({ type: 'received', peerId }),
+    )
     this.metadata = options.metadata
     this.#record = new OwnRecord(options, () => this.#core.feed({ type: 'changed' }))
     this.#inbox = new Inbox({
@@ -403,6 +408,7 @@ class Shell implements Discovery {
   }
 
   #onCoreEvent(event: Event): void {
+    if (event.type === 'suspected') this.#suspects.watch(event.peerId)
     if (event.type === 'down' && event.why === 'dead')
       this.#localRoots.confirmExit(event.record, () => this.rootEnded(event.record.peerId, event.record.inc))
     this.#handlers.handle(event)

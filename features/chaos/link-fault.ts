@@ -1,6 +1,6 @@
 import { onDiscoveryEvent } from '../../discovery/lookup/events.ts'
 import { targetOf } from '../../discovery/records/actor-info.ts'
-import { delayInput } from '../../node/network/libp2p-internals/delay-input.ts'
+import { delayInput } from '../../node/network/libp2p-internals/transport-input.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { holdableWait } from '../../nursery/runtime/teardown.ts'

@@ -87,7 +87,7 @@ export interface CallingNetwork
   drop(peer: string, reason: Error, ms: number): void
   /** Replaces the set of banned peers. Their connections are aborted, and new ones are refused. */
   ban(peers: ReadonlySet<string>): void
-  /** Aborts the connections to a peer that do not answer a probe in time. */
+  /** Aborts the connections to a peer that neither answer a probe nor deliver anything else in time. */
   abortUnresponsive(peer: string, withinMs: number): Promise<void>
   /** Calls back when a peer's last connection closes. Returns a function that unsubscribes. */
   onDisconnect(listener: (peer: string) => void): () => void
@@ -121,6 +121,7 @@ export interface Network extends CallingNetwork {
   accept(socket: Socket): void
   /** Refuses new connections with the peers that pass a test, until the returned function is called. */
   refusePeers(isRefused: (peer: string) => boolean): () => void
+  connectionsTo(peer: string): readonly Connection[]
   /** Calls back with each open connection, and with each new one until the returned function is called. */
   eachConnection(listener: (connection: Connection) => void): () => void
 }
@@ -191,6 +192,7 @@ export async function startNetwork(given: NetworkOptions): Promise<Network> {
       },
       gossip,
       refusePeers: (isRefused) => blocked.refuse(isRefused),
+      connectionsTo: (peer) => node.getConnections(peerIdFromString(peer)),
       eachConnection: (listener) => {
         const onOpen = ({ detail }: CustomEvent<Connection>): void => listener(detail)
         for (const connection of node.getConnections()) listener(connection)

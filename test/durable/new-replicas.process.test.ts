@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { pack, toBytes } from '../../durable/store/format.ts'
 import { currentActor } from '../../index.ts'
-import { delayInput } from '../../node/network/libp2p-internals/delay-input.ts'
+import { delayInput } from '../../node/network/libp2p-internals/transport-input.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { TestActor } from '../../testing/index.ts'

@@ -8,6 +8,8 @@ export interface Suspicion extends Generation {
   readonly accusers: Set<string>
   /** When the suspicion began here. */
   since: number
+  /** When bytes of the suspect last arrived. */
+  receivedAt: number
   /** Whether this actor is an accuser. */
   readonly own: boolean
   /** Whether it comes from a late death notice, and so needs no confirmations. */

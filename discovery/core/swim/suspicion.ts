@@ -18,6 +18,9 @@ import { compareGenerations } from '../registry/version.ts'
 /** The confirmations that reduce the timeout to its minimum (Lifeguard's K). */
 export const CONFIRMATIONS = 3
 
+/** A suspect that keeps sending must refute within this many maximum timeouts. */
+const SENDING_TIMEOUTS = 2
+
 /** Suspects a root on local evidence and publishes the accusation. */
 export function accuse(turn: Turn, { peerId, inc, rev }: ActorRecord): void {
   const { state } = turn
@@ -76,6 +79,12 @@ export function suspectInstead(turn: Turn, { peerId, inc, rev, by }: EndNotice):
   return true
 }
 
+/** Starts a suspect's timeout again. It is alive, and on a slow link probes and refutations wait behind data. */
+export function onReceived({ state, now }: Turn, peerId: string): void {
+  const suspicion = state.liveness.suspicions.get(peerId)
+  if (suspicion !== undefined) suspicion.receivedAt = now
+}
+
 /**
  * Handles expired suspicions. Only a suspect's monitors declare it dead; roots that merely received the accusation drop
  * it. Otherwise any root that missed the refutation would declare a live root dead.
@@ -86,7 +95,11 @@ export function onSuspicionTimer(turn: Turn): void {
   const watched = state.liveness.rings.successors(() => state.registry.roots())
   let next = Infinity
   for (const suspicion of state.liveness.suspicions.values()) {
-    suspicion.deadline = Math.max(suspicion.deadline, earliestVerdict(turn, suspicion.since))
+    suspicion.deadline = Math.max(
+      suspicion.deadline,
+      earliestVerdict(turn, suspicion.since),
+      silentAt(state, suspicion),
+    )
     if (now < suspicion.deadline) {
       next = Math.min(next, suspicion.deadline)
       continue
@@ -149,6 +162,7 @@ function suspect(turn: Turn, accused: Omit<Accusation, 'by' | 'age'>, by: string
     ...accused,
     accusers: before?.accusers ?? new Set(),
     since: before?.since ?? now,
+    receivedAt: before?.receivedAt ?? -Infinity,
     own: own || before?.own === true,
     verdict: verdict || before?.verdict === true,
     multiplier: before?.multiplier ?? suspicionMultiplier(state),
@@ -169,6 +183,12 @@ function schedule(turn: Turn, suspicion: Suspicion): void {
   // A confirmation can move the deadline into the past. Clamp it, or the late timer would look like a process pause.
   suspicion.deadline = Math.max(now, suspicion.since + suspicionTimeout(state, suspicion))
   setTimerBy(turn, 'suspicion', suspicion.deadline)
+}
+
+/** When a suspect that has sent something will have been silent for its whole timeout. */
+function silentAt(state: CoreState, suspicion: Suspicion): number {
+  const latest = suspicion.since + SENDING_TIMEOUTS * state.profile.suspicion.max
+  return Math.min(latest, suspicion.receivedAt + suspicionTimeout(state, suspicion))
 }
 
 function suspicionTimeout(state: CoreState, { peerId, accusers, verdict, multiplier, jitter }: Suspicion): number {

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection } from '@libp2p/interface'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
+import { onInput } from '../libp2p-internals/transport-input.ts'
 
 /** No peer supports this protocol. Its refusal proves a working connection and a running event loop. */
 const PROBE_PROTOCOL = '/greenroom/nothing/1'
@@ -13,9 +14,25 @@ const ROUNDS = 5
  */
 export async function abortUnresponsive(connections: readonly Connection[], withinMs: number): Promise<void> {
   const abortIfSilent = async (connection: Connection): Promise<void> => {
-    if (!(await answers(connection, withinMs))) connection.abort(new Error(`nothing came back within ${withinMs} ms`))
+    if (await isSilent(connection, withinMs)) connection.abort(new Error(`nothing came back within ${withinMs} ms`))
   }
   await Promise.all(connections.map(abortIfSilent))
+}
+
+/** Whether nothing arrives for `ms` before a probe is answered. On a slow link, the probe waits behind data. */
+async function isSilent(connection: Connection, ms: number): Promise<boolean> {
+  let hasReceived = false
+  const unlisten = onInput(connection, () => {
+    hasReceived = true
+  })
+  const keepWaiting = (): boolean => {
+    const had = hasReceived
+    hasReceived = false
+    return had
+  }
+  const isAnswered = await withLoopTimeout(ms, async (signal) => await probe(connection, signal), { keepWaiting })
+  unlisten()
+  return !isAnswered
 }
 
 /** Whether a connection answers a probe, or closes, in time. */
@@ -39,9 +56,9 @@ export async function isReplaced(older: Connection, newer: Connection, withinMs:
     await probe(newer, done.signal)
     await delay(withinMs / ROUNDS, undefined, { ref: false })
   }
-  const isSilent = !done.signal.aborted
+  const isUnanswered = !done.signal.aborted
   done.abort()
-  return isSilent && newer.status === 'open'
+  return isUnanswered && newer.status === 'open'
 }
 
 async function probe(connection: Connection, signal: AbortSignal): Promise<boolean> {

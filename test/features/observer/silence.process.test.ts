@@ -12,7 +12,7 @@ import {
   rotateSecret,
   unbanMember,
 } from '../../../index.ts'
-import { delayInput } from '../../../node/network/libp2p-internals/delay-input.ts'
+import { delayInput } from '../../../node/network/libp2p-internals/transport-input.ts'
 import { machineOf } from '../../../node/scopes/cancel-scope.ts'
 import { injectorOf } from '../../../features/chaos/feature.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'

@@ -54,6 +54,20 @@ describe('a suspicion', () => {
     expect(times[CONFIRMATIONS + 1]).toBe(times[CONFIRMATIONS])
   })
 
+  test.each([
+    { sendsMs: 2 * suspicion.min, verdictMs: 3 * suspicion.min },
+    { sendsMs: Infinity, verdictMs: 2 * suspicion.max },
+  ])('of a root that sends for $sendsMs ms without refuting lasts $verdictMs ms', ({ sendsMs, verdictMs }) => {
+    const core = watcher(1)
+    untilAccused(core)
+    const from = core.now
+    while (core.state.registry.get('p0') !== undefined && core.now < from + 60_000) {
+      if (core.now <= from + sendsMs) core.give({ type: 'received', peerId: 'p0' })
+      passHelped(core, 10)
+    }
+    expect(Math.abs(core.now - from - verdictMs)).toBeLessThanOrEqual(100)
+  })
+
   test('does not wait for confirmations from roots that have died', () => {
     const core = watcher()
     untilAccused(core)

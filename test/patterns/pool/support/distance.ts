@@ -1,5 +1,5 @@
 import type { Pool } from '../../../../index.ts'
-import { delayInput } from '../../../../node/network/libp2p-internals/delay-input.ts'
+import { delayInput } from '../../../../node/network/libp2p-internals/transport-input.ts'
 import { currentRuntime } from '../../../../nursery/runtime/actor-runtime.ts'
 
 /** Delays what the pool's present workers send to it, until the result is called. */

@@ -7,6 +7,18 @@ interface TransportInput {
   onTransportClosed: (error?: Error) => void
 }
 
+/** Filled at the first use, so other connections pay nothing. */
+const inputListeners = new WeakMap<TransportInput, Set<() => void>>()
+
+/** Calls back whenever bytes arrive on a connection, until the returned function is called. */
+export function onInput(connection: Connection, listener: () => void): () => void {
+  const input = inputOf(connection)
+  if (input === undefined) return () => {}
+  const listeners = listenersOf(input)
+  listeners.add(listener)
+  return () => void listeners.delete(listener)
+}
+
 /**
  * Delays the bytes that arrive on one connection. The streams' windows bound what is held, because they reopen only
  * after delivery.
@@ -15,11 +27,10 @@ interface TransportInput {
  * @returns a function that delivers what is held and ends the delay
  */
 export function delayInput(connection: Connection, ms: number): () => void {
-  const input = (connection as { readonly maConn?: TransportInput }).maConn
-  if (typeof input?.onData !== 'function' || typeof input.onTransportClosed !== 'function') {
-    warnMissing('connection.maConn.onData', 'injected partitions and delays leave open connections alone')
-    return () => {}
-  }
+  const input = inputOf(connection)
+  if (input === undefined) return () => {}
+  // Listeners must lie behind the delay, or they would hear what it holds.
+  listenersOf(input)
   const { onData, onTransportClosed } = input
   const held: { readonly data: unknown; readonly due: number }[] = []
   let timer: NodeJS.Timeout | undefined
@@ -49,4 +60,24 @@ export function delayInput(connection: Connection, ms: number): () => void {
     Object.assign(input, { onData, onTransportClosed })
     deliver(Infinity)
   }
+}
+
+function inputOf(connection: Connection): TransportInput | undefined {
+  const input = (connection as { readonly maConn?: TransportInput }).maConn
+  if (typeof input?.onData === 'function' && typeof input.onTransportClosed === 'function') return input
+  warnMissing('connection.maConn.onData', 'a slow link may count as a death, and injected partitions have no effect')
+  return undefined
+}
+
+function listenersOf(input: TransportInput): Set<() => void> {
+  const known = inputListeners.get(input)
+  if (known !== undefined) return known
+  const listeners = new Set<() => void>()
+  inputListeners.set(input, listeners)
+  const { onData } = input
+  input.onData = (data) => {
+    onData.call(input, data)
+    for (const listener of listeners) listener()
+  }
+  return listeners
 }
