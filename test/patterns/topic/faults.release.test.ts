@@ -127,7 +127,7 @@ describe.skipIf(reason !== undefined)(
     test('messages lost in a partition are counted when it heals', async () => {
       using network = makeNetwork(2)
       await using reader = await startOn(network, 0, { profile: 'loopback' })
-      await using writer = await startOn(network, 1, { profile: 'loopback', join: reader.addresses })
+      await using writer = await startOn(network, 1, { profile: 'loopback', name: 'writer', join: reader.addresses })
       await reader.ask('listen', 'cut', 35)
       await writer.ask('send', 'cut', 5)
       await writer.ask('flush')
@@ -136,6 +136,8 @@ describe.skipIf(reason !== undefined)(
       await writer.ask('send', 'cut', 30)
       network.heal()
       expect(await reader.ask('tally')).toEqual({ received: 5, missed: 30, misplaced: 0 })
+      // The count can arrive first, but a new subscription waits only for the roots that are listed.
+      await reader.ask('meet', 'writer')
       await reader.ask('listen', 'cut', 3)
       await writer.ask('send', 'cut', 3)
       expect(await reader.ask('tally')).toEqual(complete(3))
