@@ -90,7 +90,15 @@ describe.skipIf(reason !== undefined)(
       await joinWithChild(machines, two, hub, { name: 'b' })
       await expectCalls(a, 'a', 'b')
       await expectRoute(a, 'a', 'b', 'direct', 60_000)
-      await expectRoute(a, 'a-child', 'b-child', 'direct', 60_000)
+      // Children punch holes of their own, unless their roots were faster and carry them. The calls keep circuits in use.
+      await eventually(
+        'the neighbour carries nothing',
+        async () => {
+          await expectCalls(a, 'a', 'b')
+          return (await a.call('a', 'circuitsOf', 'up1')) === 0
+        },
+        60_000,
+      )
     })
 
     test("has a laptop's child dial a host that calls it", async () => {
