@@ -155,7 +155,7 @@ async function setClocks(site: TreeSite, victim: Replica): Promise<void> {
 }
 
 async function jumpClock(site: TreeSite, victim: Replica): Promise<void> {
-  victim.program.type(`clock ${CLOCK_ERROR_MS}`)
+  victim.program.type(`jump ${CLOCK_ERROR_MS}`)
   await delay(DRIVER_CHECK_MS)
   await replace(site, victim, 'SIGTERM')
 }
