@@ -55,11 +55,23 @@ export function* duringPause(events: readonly Witnessed[]): Generator<object> {
   }
 }
 
-/** A takeover may repeat or skip a few turns. So a tenant may be one round ahead of most others, but not two. */
+/**
+ * A takeover begins a round in another order. So a tenant may be one round ahead of most others, but not two. Each
+ * stopped replica also excuses one turn that repeats the last, because the next dispatcher may not know of that one.
+ */
 export function* outOfTurn(events: readonly Witnessed[]): Generator<object> {
   const served = new Map<string, Set<string>>()
-  for (const { type, workflow, tenant, key } of events.filter(isOfJob)) {
-    if (workflow !== 'turnJob' || type !== 'job begins') continue
+  let lastTenant: string | undefined
+  let excuses = 0
+  for (const event of events) {
+    if (event.type === 'unhealthy') excuses += 1
+    if (!isOfJob(event) || event.workflow !== 'turnJob' || event.type !== 'job begins') continue
+    const { tenant, key } = event
+    if (tenant === lastTenant && excuses > 0) {
+      excuses -= 1
+      continue
+    }
+    lastTenant = tenant
     const { size } = served.set(tenant, new Set(served.get(tenant)).add(key)).get(tenant)!
     const close = [...served.values()].filter((keys) => keys.size >= size - 2).length
     if (size > 2 && close < TURN_TENANTS / 2) yield { tenant, turns: size, close }
