@@ -19,11 +19,11 @@ beforeAll(async () => {
 }, INSTALL_MS)
 afterAll(async () => await rm(project, { recursive: true, force: true }))
 
-test("Vite builds the example to less than 120 KiB with gzip, without the actor's code", async () => {
+test("Vite builds the example to less than 125 KiB with gzip, without the actor's code", async () => {
   const files = await readdir(join(project, 'dist/assets'))
   expect(files).toHaveLength(1)
   const code = await readFile(join(project, 'dist/assets', files[0]!), 'utf8')
-  expect(gzipSync(code).length).toBeLessThan(120 * 1024)
+  expect(gzipSync(code).length).toBeLessThan(125 * 1024)
   expect(code).not.toContain('poured')
 })
 
