@@ -75,10 +75,9 @@ export class Backlog {
   }
 
   add(request: SlotRequest): void {
-    if (this.#listener.hasSlot(request.id)) return
     if (this.isNearlyFull && !this.queues.has(request.tenant)) return this.scan()
     const queue = this.queueOf(request.tenant)
-    queue.add(request, this.#shareOf(queue))
+    if (!this.#listener.hasSlot(request.id)) queue.add(request, this.#shareOf(queue))
     this.#reportChange(queue)
   }
 

@@ -41,6 +41,8 @@ interface DispatcherHost {
   readonly capacityOf: (worker: Member) => number
   /** Returns true if a request from the store must wait for its caller's previous start. The host then adds it later. */
   readonly holdBack: (request: SlotRequest, queuedAt: number) => boolean
+  /** Whether a request must wait until the host adds an earlier request of the same tenant. */
+  readonly wouldOvertake: (request: SlotRequest) => boolean
   readonly send: (worker: Member, take: Take) => void
   /** Called if another dispatcher has taken over. */
   readonly onDeposed: () => void
@@ -233,7 +235,8 @@ export class Dispatcher {
       this.#turns.markBlocked(queue)
       return undefined
     }
-    return this.#rates.hasToken(tenant) ? waiting[0] : waiting.find((request) => !request.needsToken)
+    const next = this.#rates.hasToken(tenant) ? waiting[0] : waiting.find((request) => !request.needsToken)
+    return next === undefined || this.#host.wouldOvertake(next) ? undefined : next
   }
 
   /** A tenant must not lose its first turn after a takeover only because the store has not answered yet. */

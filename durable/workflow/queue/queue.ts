@@ -268,10 +268,12 @@ export class Queue {
   }
 
   #newDispatcher(): Dispatcher {
+    const takenOverAt = performance.now()
     return new Dispatcher(this.#context, {
       isPaused: (tenant) => this.pauses.has(tenant),
       capacityOf: (worker) => this.#capacityOf(worker),
       holdBack: (request, queuedAt) => this.#sorter.holdBackStored(request, queuedAt),
+      wouldOvertake: (request) => this.#sorter.wouldOvertake(request, takenOverAt),
       send: (worker, take) => (this.#peers.isSelf(worker) ? this.#take(take) : this.#peers.tell(worker, take)),
       onDeposed: () => {
         this.#stopDispatcher()

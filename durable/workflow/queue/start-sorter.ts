@@ -5,7 +5,7 @@ import { wallTime } from '../../../node/scopes/clock.ts'
 import type { StartTimes } from '../../kind/start-order.ts'
 import { SEND_PREFIX } from '../../store/format.ts'
 import { storeTask } from '../../store/retry-log.ts'
-import type { SlotRequest } from '../format/slot-request.ts'
+import { compareRanks, type SlotRequest } from '../format/slot-request.ts'
 import type { QueueContext } from './queue-context.ts'
 
 /** A queued run waits this long for its caller's previous start, which may have failed. @limit Internal */
@@ -74,6 +74,20 @@ export class StartSorter {
     const isRecent = Math.abs(wallTime() - queuedAt) < START_ORDER_MS
     const mayWait = isRecent || (previous !== undefined && this.#early.has(previous))
     return this.holdBack({ at, previous: mayWait ? previous : undefined }, request)
+  }
+
+  /**
+   * Whether a request must wait for an earlier request of its tenant that has been held back since a takeover. A takeover
+   * breaks a caller's chain of starts, because the runs that have begun no longer name their previous starts.
+   *
+   * @param takenOverAt by `performance.now()`
+   */
+  wouldOvertake(later: SlotRequest, takenOverAt: number): boolean {
+    for (const { request, since } of this.#early.values()) {
+      if (since > takenOverAt + START_ORDER_MS) break
+      if (request?.tenant === later.tenant && compareRanks(request, later) < 0) return true
+    }
+    return false
   }
 
   #wasReleased(at: number): boolean {

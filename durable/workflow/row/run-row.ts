@@ -110,14 +110,16 @@ export class RunRow extends WorkflowRow {
   /** Asks the dispatcher for a slot, in place of any that the run holds or waits for. */
   enqueue(placement?: Placement): void {
     const { run, kind, queue, self } = this
-    run.wokenAt = run.status === 'queued' ? Math.min(this.now, readRun(run).queuedAt) : this.now
+    const wasQueued = run.status === 'queued'
+    run.wokenAt = wasQueued ? Math.min(this.now, readRun(run).queuedAt) : this.now
     this.#releaseSlot()
     if (placement !== undefined) place(run, kind, placement)
     moveTo(run, { status: 'queued', tenant: run.tenant ?? SHARED_PLACEMENT.tenant, slot: newId() })
     run.isDispatched = true
     run.checkAt = Infinity
     const request = requestOf(self.key, run as QueuedRun)
-    this.afterCommit(() => queue.report(['queued', request]))
+    // A revoked request has already waited for its caller's previous start, which a new dispatcher may never see.
+    this.afterCommit(() => queue.report(['queued', wasQueued ? { ...request, after: undefined } : request]))
   }
 
   /** Gives a queued run to this replica. The dispatcher checks its driver at first, which spares a short job a timer. */
