@@ -60,11 +60,13 @@ interface CalledStart {
 /** Chains one actor's calls that start one workflow. Each names the last start that is still running or has just succeeded. */
 export class CallChain {
   #last: CalledStart | undefined
+  #running = 0
 
   async append(call: (order: StartOrder) => Promise<unknown>): Promise<unknown> {
     const previous = this.#previous()
     const start: CalledStart = { at: uniqueMicros(wallTime()), awaitedUntil: Infinity, hasFailed: false, previous }
     this.#last = start
+    this.#running += 1
     try {
       const result = await call(packOrder({ at: start.at, previous: previous?.at }))
       start.awaitedUntil = performance.now() + RECENT_START_MS
@@ -73,12 +75,16 @@ export class CallChain {
     } catch (error) {
       start.hasFailed = true
       throw error
+    } finally {
+      this.#running -= 1
     }
   }
 
   #previous(): CalledStart | undefined {
     let start = this.#last
     while (start?.hasFailed === true) start = start.previous
+    // The dispatcher may still be holding that start back, behind an earlier start that is slow.
+    if (this.#running > 0) return start
     return start !== undefined && performance.now() < start.awaitedUntil ? start : undefined
   }
 }

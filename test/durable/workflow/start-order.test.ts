@@ -76,6 +76,33 @@ test('a list whose runs go one at a time keeps its order although a replica is s
   expect(begun).toEqual(NUMBERS)
 })
 
+test("a start after a pause does not overtake one that waits for its caller's slow start", async () => {
+  const { act } = await serve([turn])
+  await act(() => start(100))
+  await act(() => turn.get('100').result())
+  // A queue that has just opened takes more care.
+  await sleep(START_ORDER_MS)
+  const slow = Promise.withResolvers<void>()
+  // oxlint-disable-next-line typescript/unbound-method
+  const { call } = Replica.prototype
+  const calls = vi.spyOn(Replica.prototype, 'call')
+  onTestFinished(() => calls.mockRestore())
+  calls.mockImplementationOnce(async function (this: Replica, ...args) {
+    await slow.promise
+    return await call.apply(this, args)
+  })
+  begun.length = 0
+  const first = act(() => start(0))
+  await eventually('the first start has arrived', () => calls.mock.calls.length > 0)
+  await act(() => start(1))
+  await sleep(0.6 * START_ORDER_MS)
+  await act(() => start(2))
+  await eventually('the wait for the first is over', () => begun.length === 2)
+  slow.resolve()
+  await first
+  expect(begun.slice(0, 2)).toEqual([1, 2])
+})
+
 test("a replica warns once that a caller's wrong clock costs the order of its starts", async () => {
   const ticket = 1_000 * (Date.now() - 120_000)
   const late = vi.spyOn(Starter.prototype, 'inOrder').mockImplementation((call) => call([ticket]))
