@@ -8,6 +8,10 @@ export const LEFT_PAUSED = 'left paused '
 export const TURN_TENANTS = 30
 /** A busy machine can stall a replica between the count of a step and its first line. */
 const STALL_MS = 100
+/** A quiet dispatcher stores this many grants ahead, and sends those without another write. */
+const UNSTORED_TURNS = 4
+/** The dispatcher can change when a replica stops, and again when its successor joins. */
+const TAKEOVERS_PER_CHANGE = 2
 
 export type PauseMark = 'paused' | 'resumed'
 
@@ -56,22 +60,24 @@ export function* duringPause(events: readonly Witnessed[]): Generator<object> {
 }
 
 /**
- * A takeover begins a round in another order. So a tenant may be one round ahead of most others, but not two. Each
- * stopped replica also excuses one turn that repeats the last, because the next dispatcher may not know of that one.
+ * A takeover begins a round in another order. So a tenant may be one round ahead of most others, but not two. A takeover
+ * also repeats the last turns, which its predecessor has not stored. Those repeats do not count.
  */
 export function* outOfTurn(events: readonly Witnessed[]): Generator<object> {
   const served = new Map<string, Set<string>>()
-  let lastTenant: string | undefined
-  let excuses = 0
+  const turns: string[] = []
+  /** By tenant, since the last change of replicas. */
+  let repeats: Map<string, number> | undefined
   for (const event of events) {
-    if (event.type === 'unhealthy') excuses += 1
+    if (event.type === 'unhealthy') repeats = new Map()
     if (!isOfJob(event) || event.workflow !== 'turnJob' || event.type !== 'job begins') continue
     const { tenant, key } = event
-    if (tenant === lastTenant && excuses > 0) {
-      excuses -= 1
-      continue
+    const isRepeat = turns.slice(-UNSTORED_TURNS).includes(tenant)
+    turns.push(tenant)
+    if (isRepeat && repeats !== undefined) {
+      repeats.set(tenant, (repeats.get(tenant) ?? 0) + 1)
+      if (repeats.get(tenant)! <= TAKEOVERS_PER_CHANGE) continue
     }
-    lastTenant = tenant
     const { size } = served.set(tenant, new Set(served.get(tenant)).add(key)).get(tenant)!
     const close = [...served.values()].filter((keys) => keys.size >= size - 2).length
     if (size > 2 && close < TURN_TENANTS / 2) yield { tenant, turns: size, close }
