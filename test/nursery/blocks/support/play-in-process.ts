@@ -6,14 +6,13 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { redirectLogs } from '../../../../node/actor/log.ts'
 import { openTestMesh } from '../../../../testing/index.ts'
 import { within } from '../../../support/within.ts'
-import { GROUP } from '../fixtures/plan.ts'
+import { GROUP, type Plan } from '../fixtures/plan.ts'
 import { modules, play } from '../fixtures/program.ts'
 import { record, WITNESS_VARIABLE } from '../fixtures/witness.ts'
 import { randomPlan } from './plans.ts'
 import { awaitVerdict, PLAY_MS, type Verdict } from './verdict.ts'
 
-export async function playInProcess(seed: number): Promise<Verdict> {
-  const plan = randomPlan(seed)
+export async function playInProcess(seed: number, plan: Plan = randomPlan(seed)): Promise<Verdict> {
   using witness = openWitness()
   await using mesh = await openTestMesh({ profile: 'lan' })
   const options = { modules, groups: [GROUP] }
