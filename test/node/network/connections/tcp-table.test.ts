@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect, test } from 'vitest'
-import { parseTcpTable, readTcpTable } from '../../../../node/network/connections/connection-monitor.ts'
+import { parseTcpTable, readTcpTable } from '../../../../node/network/connections/tcp-table.ts'
 import { eventually } from '../../../support/eventually.ts'
 
 const HEAD = '  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n'
