@@ -1,9 +1,14 @@
 import type { Connection } from '@libp2p/interface'
+import { relayPeerOf } from '../../node/network/connections/multiaddrs.ts'
+import { onSendProgress } from '../../node/network/connections/send-progress.ts'
 import { onInput } from '../../node/network/libp2p-internals/transport-input.ts'
 import type { Network } from '../../node/network/network.ts'
 import type { Liveness } from '../core/state/liveness.ts'
 
-/** Reports the bytes that arrive from suspects. The connections of other peers are left alone. */
+/**
+ * Reports the bytes that arrive from suspects, and the acknowledgements of a slow send queue on the way to them. The
+ * connections of other peers are left alone.
+ */
 export class SuspectInput {
   readonly #network: Network
   readonly #liveness: Liveness
@@ -24,10 +29,23 @@ export class SuspectInput {
 
   #watch(peerId: string, connection: Connection): void {
     this.#watched.add(connection)
-    const unlisten = onInput(connection, () => {
-      if (this.#liveness.suspicions.has(peerId)) return this.#onReceived(peerId)
+    const report = (): void => {
+      if (this.#liveness.suspicions.has(peerId)) this.#onReceived(peerId)
+      else stopAll()
+    }
+    const senders = this.#carriersOf(connection)
+    const stops = [onInput(connection, report), ...senders.map((sender) => onSendProgress(sender, report))]
+    const stopAll = (): void => {
       this.#watched.delete(connection)
-      unlisten()
-    })
+      connection.removeEventListener('close', stopAll)
+      for (const stop of stops) stop()
+    }
+    connection.addEventListener('close', stopAll)
+  }
+
+  /** The connection itself, or those to its relay. */
+  #carriersOf(connection: Connection): readonly Connection[] {
+    const relay = relayPeerOf(connection.remoteAddr.toString())
+    return relay === undefined ? [connection] : this.#network.connectionsTo(relay)
   }
 }

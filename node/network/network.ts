@@ -87,7 +87,7 @@ export interface CallingNetwork
   drop(peer: string, reason: Error, ms: number): void
   /** Replaces the set of banned peers. Their connections are aborted, and new ones are refused. */
   ban(peers: ReadonlySet<string>): void
-  /** Aborts the connections to a peer that neither answer a probe nor deliver anything else in time. */
+  /** Aborts the connections to a peer that neither answer a probe nor move any other data in time. */
   abortUnresponsive(peer: string, withinMs: number): Promise<void>
   /** Calls back when a peer's last connection closes. Returns a function that unsubscribes. */
   onDisconnect(listener: (peer: string) => void): () => void

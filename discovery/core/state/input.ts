@@ -70,7 +70,7 @@ export type Input =
   | { readonly type: 'movedRemote'; readonly peerId: string }
   /** A neighbour subscribed to gossip. It missed everything published earlier. */
   | { readonly type: 'subscribed'; readonly peerId: string }
-  /** Bytes of any protocol have arrived from a suspect. */
+  /** Bytes of any protocol have arrived from a suspect, or acknowledgements of a slow send queue on the way to it. */
   | { readonly type: 'received'; readonly peerId: string }
   /** The last connection to a neighbour closed. */
   | { readonly type: 'disconnected'; readonly peerId: string }

@@ -8,7 +8,7 @@ export interface Suspicion extends Generation {
   readonly accusers: Set<string>
   /** When the suspicion began here. */
   since: number
-  /** When bytes of the suspect last arrived. */
+  /** The time of the last `received` input for the suspect. */
   receivedAt: number
   /** Whether this actor is an accuser. */
   readonly own: boolean

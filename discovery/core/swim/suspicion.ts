@@ -79,7 +79,7 @@ export function suspectInstead(turn: Turn, { peerId, inc, rev, by }: EndNotice):
   return true
 }
 
-/** Starts a suspect's timeout again. It is alive, and on a slow link probes and refutations wait behind data. */
+/** Starts a suspect's timeout again, because on a slow link probes and refutations wait behind data. */
 export function onReceived({ state, now }: Turn, peerId: string): void {
   const suspicion = state.liveness.suspicions.get(peerId)
   if (suspicion !== undefined) suspicion.receivedAt = now

@@ -2,6 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection } from '@libp2p/interface'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { onInput } from '../libp2p-internals/transport-input.ts'
+import { onSendProgress } from './send-progress.ts'
 
 /** No peer supports this protocol. Its refusal proves a working connection and a running event loop. */
 const PROBE_PROTOCOL = '/greenroom/nothing/1'
@@ -19,19 +20,20 @@ export async function abortUnresponsive(connections: readonly Connection[], with
   await Promise.all(connections.map(abortIfSilent))
 }
 
-/** Whether nothing arrives for `ms` before a probe is answered. On a slow link, the probe waits behind data. */
+/** Whether no data moves for `ms` before a probe is answered. On a slow link, the probe waits behind data. */
 async function isSilent(connection: Connection, ms: number): Promise<boolean> {
-  let hasReceived = false
-  const unlisten = onInput(connection, () => {
-    hasReceived = true
-  })
+  let hasMoved = false
+  const onMoved = (): void => {
+    hasMoved = true
+  }
+  const stops = [onInput(connection, onMoved), onSendProgress(connection, onMoved)]
   const keepWaiting = (): boolean => {
-    const had = hasReceived
-    hasReceived = false
+    const had = hasMoved
+    hasMoved = false
     return had
   }
   const isAnswered = await withLoopTimeout(ms, async (signal) => await probe(connection, signal), { keepWaiting })
-  unlisten()
+  for (const stop of stops) stop()
   return !isAnswered
 }
 
