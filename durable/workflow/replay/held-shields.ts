@@ -24,6 +24,10 @@ export class HeldShields {
     this.#release(({ depth }) => depth === deepest)
   }
 
+  releaseAll(): void {
+    this.#release(() => true)
+  }
+
   countWave(): void {
     for (const shield of this.#held) shield.waves -= 1
   }

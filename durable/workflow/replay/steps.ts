@@ -57,6 +57,8 @@ export class Steps {
   /** Failed steps from before the order mark, which wait until no branch has a further successful step. */
   readonly #heldFailures: GroupStep[] = []
   #heldShields = new HeldShields()
+  /** Set once shields have been released one after another. The next step stores the order mark, so that replays do the same. */
+  #hasOrderedShields = false
   /** Set once gathering has timed out, which means that changed code has taken a stored group apart. */
   #hasSplitGroup = false
   #lastWave: WaveSummary = { hasBranches: false, hasFailure: false, isCancelled: false, isAfterOrderMark: false }
@@ -90,9 +92,8 @@ export class Steps {
       this.group.holdsShield = true
     }
     // Right after a `Promise.all` or its like has settled, this shield may be outside the branches, whose shields go first.
-    const mayBeOuter = followsCombinator && (this.#lastWave.isAfterOrderMark || !this.#holdsNewShields)
     const held = this.#heldShields.hold(
-      mayBeOuter ? currentBranch().length : Infinity,
+      followsCombinator ? currentBranch().length : Infinity,
       followsUnknownCombinator ? MAX_SHIELD_WAVES : 1,
     )
     void this.#releaseUnlessStepsFollow()
@@ -187,7 +188,7 @@ export class Steps {
   }
 
   async #run(group: StepGroup): Promise<void> {
-    group.holdsShield ||= this.#hasShieldInBranch
+    group.holdsShield ||= this.#hasShieldInBranch || this.#hasOrderedShields
     await this.#host.run(group)
   }
 
@@ -336,7 +337,14 @@ export class Steps {
   #releaseNext(): void {
     if (this.#heldShields.size === 0) return this.#answerAtOnce(this.#heldFailures.splice(0))
     this.#watch.recordAnswer()
+    if (this.#releasesShieldsTogether) return this.#heldShields.releaseAll()
     this.#heldShields.releaseNext()
+    this.#hasOrderedShields ||= this.#heldShields.size > 0
+  }
+
+  /** Release 0.6.0 begins all held shields at once. A run without the order mark keeps to that while no shield is an outer one. */
+  get #releasesShieldsTogether(): boolean {
+    return this.#replay.isBeforeOrderMark || (!this.#lastWave.isAfterOrderMark && this.#hasShieldInBranch)
   }
 }
 

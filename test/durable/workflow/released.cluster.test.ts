@@ -32,7 +32,7 @@ test(
   async (context) => {
     const store = await newStore('SQLite', context)
     const fixture = new URL('fixtures/waves.ts', import.meta.url)
-    const plots = ['failure', 'shield', 'race'] as const
+    const plots = ['failure', 'shield', 'shields', 'race'] as const
     const untilAsking = (key: string) =>
       expect
         .poll(() => waves.get(key).read(), patiently)
@@ -62,7 +62,12 @@ test(
 
       await using _second = await startReplica('second', THIS_BUILD, store, fixture)
       const ends = await Promise.all(plots.map((plot) => until(waves.get(plot), 'done', 60_000)))
-      expect(ends.map(({ result }) => String(result))).toEqual(['fallback,b,fallback,b', 'a,b,c,a,b,c', 'slow,quick'])
+      expect(ends.map(({ result }) => String(result))).toEqual([
+        'fallback,b,fallback,b',
+        'a,b,c,a,b,c',
+        'outer=outer,inner=inner,inner=inner,outer=outer',
+        'slow,quick',
+      ])
     }
     await run(handOver, { mesh: 'waves' })
   },

@@ -136,6 +136,22 @@ describe('a shield', () => {
     expect(ran).toEqual(['a', 'b', 'undo'])
   })
 
+  test.each<[string, (step: Do) => Promise<unknown>, string]>([
+    ['has no further step', (step) => step('a'), 'check,a'],
+    ['goes on beside another', (step) => step('a').then(() => Promise.all([step('b'), step('c')])), 'check,a,b,c'],
+    ['then has a failed step', (step) => step('a').then(() => Promise.all([step('b'), step('C')])), 'check,a,b,C'],
+  ])('after plain code has thrown waits for the shield of a branch that %s', async (_, branch, before) => {
+    const { ran, play } = witness()
+    const program: Program = async (step, flow) => {
+      const cleanUp = () => flow.shield(() => step('unlock').then(() => step('release')))
+      const branches = [step('check').then(fail), nested(20, () => branch(step)).finally(cleanUp)]
+      await Promise.all(branches).catch(() => flow.shield(() => step('undo')))
+      return ran.at(-1)
+    }
+    expect(await runAndReplay(play(program))).toEqual(['undo', 'undo'])
+    expect(ran.join()).toBe(`${before},unlock,release,undo`)
+  })
+
   test('waits for a running step that has lost to a timer', async () => {
     const [held, ran] = [gate(), [] as string[]]
     await endOf(async (flow) => {
