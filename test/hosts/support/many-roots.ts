@@ -109,7 +109,7 @@ export class ManyRoots implements AsyncDisposable {
   readonly #database: Postgres
   readonly #stack: AsyncDisposableStack
   readonly #home: string
-  readonly #wronglyRemoved = new Set<string>()
+  readonly #wronglyRemoved = new Map<string, string>()
 
   /**
    * Makes the hosts and the database, but starts no root.
@@ -216,15 +216,16 @@ export class ManyRoots implements AsyncDisposable {
     await Promise.all(doomed.map(({ exited }) => exited))
   }
 
-  /** The roots that any root has removed from its registry while they lived. */
+  /** The roots that any root has removed from its registry while they lived, each with the cause and its log. */
   async wronglyRemoved(): Promise<string[]> {
     await this.#noteRemovals()
-    return [...this.#wronglyRemoved]
+    return [...this.#wronglyRemoved.values()]
   }
 
   async #noteRemovals(): Promise<void> {
-    const removed = new Set((await this.askAll('removed')).flat())
-    for (const { name } of this.roots) if (removed.has(name)) this.#wronglyRemoved.add(name)
+    const removed = new Map((await this.askAll('removed')).flat())
+    for (const { name, stderr } of this.roots)
+      if (removed.has(name)) this.#wronglyRemoved.set(name, `${name}: ${removed.get(name)}\n${stderr}`)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -11,8 +11,8 @@ interface Work {
 export interface RootCommands {
   /** Waits until its registry has exactly these roots. */
   untilRoots(names: readonly string[]): void
-  /** The names of the roots that have ever left its registry. */
-  removed(): string[]
+  /** The roots that have ever left its registry, each with the time and the cause of its first removal. */
+  removed(): [name: string, cause: string][]
   subscribe(topic: string): void
   publish(topic: string): void
   /** Waits until it has received this many messages in all, or was told of their loss. */
