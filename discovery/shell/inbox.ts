@@ -39,6 +39,8 @@ export interface Refusals {
 }
 
 export interface InboxOptions {
+  /** This actor's peer id. */
+  readonly self: string
   /** Verifies a record received from a neighbour. @throws BadRecord */
   readonly open: (signed: SignedRecord, from: string, via: Via) => ActorRecord
   readonly onMessage: (from: string, via: Via, message: Message) => void
@@ -93,10 +95,10 @@ export class Inbox {
     if (!this.#isWithinRate(from, via, sender)) return 'left out'
     observeClock(value)
     const reading = readMessage(value, (signed) => this.#options.open(signed, from, via))
-    // Messages without records skip the queue, so that a probe's ack never waits behind a page.
-    if (!carriesFacts(value)) return this.#read({ from, via, bytes, reading, done: ignore }, Infinity) ?? 'left out'
+    const unread: Unread = { from, via, bytes, reading, done: ignore }
+    // These skip the queue, so that neither a probe's ack nor a refutation waits behind a page.
+    if (!carriesFacts(value) || accuses(value, this.#options.self)) return this.#read(unread, Infinity) ?? 'left out'
     if (sender.unread.length === 0) {
-      const unread: Unread = { from, via, bytes, reading, done: ignore }
       const verdict = this.#read(unread, this.#beginTurn())
       if (verdict !== undefined) return verdict
     }
@@ -105,7 +107,7 @@ export class Inbox {
       return 'left out'
     }
     const { promise, resolve } = Promise.withResolvers<Verdict>()
-    sender.unread.push({ from, via, bytes, reading, done: resolve })
+    sender.unread.push({ ...unread, done: resolve })
     sender.unreadBytes += bytes
     this.#heap.hold(bytes)
     this.#waiting.add(sender)
@@ -203,8 +205,18 @@ export class Inbox {
   }
 }
 
-function carriesFacts(value: unknown): boolean {
+function carriesFacts(value: unknown): value is { readonly type?: unknown; readonly facts: unknown } {
   return typeof value === 'object' && value !== null && 'facts' in value
+}
+
+/**
+ * Whether a message has only an accusation or a death notice of this peer. The queue gets one time slice per event loop
+ * turn, so an overloaded root would otherwise read it after the verdict.
+ */
+function accuses({ type, facts }: { readonly type?: unknown; readonly facts: unknown }, peerId: string): boolean {
+  if (type !== 'facts' || !Array.isArray(facts) || facts.length !== 1) return false
+  const [fact] = facts as unknown[]
+  return Array.isArray(fact) && fact[1] === peerId
 }
 
 const ignore = (): void => {}

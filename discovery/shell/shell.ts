@@ -113,6 +113,7 @@ class Shell implements Discovery {
     this.metadata = options.metadata
     this.#record = new OwnRecord(options, () => this.#core.feed({ type: 'changed' }))
     this.#inbox = new Inbox({
+      self: options.self.id,
       // Skip signature checks on records from the parent: it has verified them, and a child must trust it anyway.
       open: (signed, from) =>
         openRecord(

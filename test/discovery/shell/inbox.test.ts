@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import type { Fact } from '../../../discovery/core/registry/fact.ts'
 import { encodeMessage, type Message } from '../../../discovery/core/state/messages.ts'
 import {
   EXCESS_PER_STRIKE,
@@ -38,6 +39,7 @@ async function verdictOn(...message: Parameters<Inbox['receive']>): Promise<Verd
   return await intake.receive(...message)
 }
 
+const generation = { inc: 1, rev: 0, by: 'a', age: 0 }
 const small = encodeMessage({ type: 'release', term: 1 })
 
 beforeEach(() => {
@@ -45,6 +47,7 @@ beforeEach(() => {
   taken = []
   breaches = []
   intake = new Inbox({
+    self: 'self',
     open: slowly,
     onMessage: (from, _, message) => taken.push({ from, message }),
     onViolation: (peer) => breaches.push(peer),
@@ -71,6 +74,7 @@ test('the record verifier is given the sending neighbour and the channel', async
   const told: string[][] = []
   using open = new DisposableStack()
   const other = new Inbox({
+    self: 'self',
     open: (signed, from, via) => {
       told.push([unseal(signed).peerId, from, via])
       return unseal(signed)
@@ -115,6 +119,19 @@ test('the messages of one peer that carry records are taken in their order', asy
 })
 
 test.each([
+  ['an accusation', (peerId: string): Fact => ({ kind: 'suspect', accusation: { ...generation, peerId } })],
+  ['a death notice', (peerId: string): Fact => ({ kind: 'end', end: { ...generation, peerId, state: 'dead' } })],
+])('%s of this actor passes the queued records, and one of another waits', async (_, about) => {
+  const message = (...facts: Fact[]) => encodeMessage({ type: 'facts', facts, claim: null })
+  const waiting = [page(100), message(about('other')), message(about('self'), recordFact('r'))].map((value) =>
+    verdictOn('a', 'stream', value, 1_000),
+  )
+  expect(intake.receive('a', 'stream', message(about('self')), 100)).toBe('taken')
+  expect(taken).toMatchObject([{ message: { facts: [about('self')] } }])
+  expect(await within('the other verdicts', Promise.all(waiting))).toEqual(['taken', 'taken', 'taken'])
+})
+
+test.each([
   [
     'a forged record among good ones',
     () => encodeMessage({ type: 'facts', claim: null, facts: [recordFact('a'), recordFact('b', { name: 'forged' })] }),
@@ -130,7 +147,7 @@ test.each([
 
 test('a page of forged records costs one signature check', async () => {
   const open = vi.fn(slowly)
-  const inbox = new Inbox({ open, onMessage: () => {}, onViolation: () => {} })
+  const inbox = new Inbox({ self: 'self', open, onMessage: () => {}, onViolation: () => {} })
   expect(await inbox.receive('a', 'stream', page(4_000, 'forged'), 1_000_000)).toBe('refused')
   inbox.close()
   expect(open).toHaveBeenCalledOnce()
