@@ -75,9 +75,9 @@ export function mergeFacts(turn: Turn, from: string, via: Via, facts: readonly F
   for (const fact of news) notifyDeclaredDead(turn, from, self, fact)
 }
 
-/** Only messages between roots are noted. */
+/** Only messages between roots are noted. What a root learns while it joins is no change of the mesh. */
 function noteArrival({ state, now }: Turn, from: string, learned: Learned): void {
-  if (ownRecord(state).parent === undefined && state.registry.hasRoot(from))
+  if (state.joined && ownRecord(state).parent === undefined && state.registry.hasRoot(from))
     state.arrivals.add({ ...learned, from, at: now })
 }
 

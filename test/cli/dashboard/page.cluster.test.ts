@@ -46,7 +46,8 @@ describe.skipIf(!hasChromium)('the dashboard in Chromium', () => {
   test('the stage draws connections and a travelling change, and tells a loss and a return by name', async () => {
     await using browser = await launchBrowser()
     const startRoot = async (name: string): Promise<Program> => {
-      const root = await startProgram(troupe, { args: ['hall', '1', name] })
+      // A false suspicion would take the only label.
+      const root = await startProgram(troupe, { args: ['hall', '1', name], env: { TROUPE_PROFILE: 'lan' } })
       await root.waitForLine('is ready')
       return root
     }

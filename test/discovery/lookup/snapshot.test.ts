@@ -6,7 +6,7 @@ import { readSnapshot, type SnapshotRequest } from '../../../discovery/lookup/re
 import type { DiscoverySnapshot } from '../../../discovery/shell/snapshot.ts'
 import { seeded } from '../../simulator/rng.ts'
 import { deadline } from '../../support/headroom.ts'
-import { CoreHarness, endFact, events, known, record, recordFact } from '../support/core-harness.ts'
+import { CoreHarness, endFact, events, known, page as lastPage, record, recordFact } from '../support/core-harness.ts'
 
 const request: SnapshotRequest = {
   mesh: 'sim',
@@ -92,6 +92,15 @@ test('a snapshot says which root first brought each recent change', () => {
   for (let i = 0; i < 100; i++) core.learn([recordFact(`r${i}`, { inc: 9 })], 'b')
   expect(arrivalsAfter(0)).toHaveLength(MAX_ARRIVALS)
   expect(arrivalsAfter(ARRIVAL_MS)).toEqual([])
+})
+
+test('what a root learns while it joins is no arrival', () => {
+  const core = new CoreHarness(record('me', { inc: 9 }))
+  core.start(true)
+  core.meet('b', { inc: 7 })
+  core.hear('b', lastPage([recordFact('c', { inc: 8 })], core.state.registry.digest))
+  core.learn([recordFact('d', { inc: 10 })], 'b')
+  expect(readSnapshot(core.state, { ...request, now: core.now }).arrivals).toMatchObject([{ actor: { id: 'd' } }])
 })
 
 test('the latest ends come first, and no more than 100 of them', () => {
