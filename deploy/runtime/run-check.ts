@@ -1,4 +1,5 @@
 // A release replays the open runs of its own workflows. Only its host can see that it lacks a workflow, or is too old for one.
+import { setTimeout as delay } from 'node:timers/promises'
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import { hostIdIn } from '../../discovery/records/instance-group.ts'
 import { groupOfKind } from '../../discovery/records/overflow.ts'
@@ -6,8 +7,8 @@ import type { ActorRecord } from '../../discovery/records/record.ts'
 import { LIST } from '../../durable/kind/protocol.ts'
 import { OPEN_STATUSES } from '../../durable/kind/run-state.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
-import { pollUntil } from '../../node/async/poll-until.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { readVitals } from '../../nursery/inspect/read-vitals.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -50,7 +51,9 @@ export class RunCheck {
   readonly #context: ReleaseContext
   readonly #hosts: readonly string[]
   /** The old release's replicas, on all hosts of the rollout. */
-  #replaced: readonly DeployedReplica[] = []
+  readonly #replaced: DeployedReplica[] = []
+  /** The old release's version as its instances give it, unless the new release has the same. */
+  #oldVersion: string | undefined
   #stopsFirst = false
   /** One of those on this host, for each kind that they serve. */
   readonly #oldReplicas = new Map<string, ActorRecord>()
@@ -65,12 +68,11 @@ export class RunCheck {
 
   /** Notes what the old release serves. If that stops first, it is also asked for its runs now. */
   async beforeStart(old: Release, stopsFirst: boolean): Promise<void> {
-    const { runtime, name, note } = this.#context
+    const { runtime, name, note, release } = this.#context
     const { replicas, unknown } = await findDeployedReplicas(runtime, name, this.#hosts)
-    this.#replaced = replicas
+    this.#addReplaced(replicas)
     this.#stopsFirst = stopsFirst
-    for (const { record, kinds } of replicas.filter(({ host }) => host === runtime.self.id))
-      for (const kind of kinds) this.#oldReplicas.set(kind, record)
+    if (old.version !== release.version) this.#oldVersion = shortVersion(old.version)
     const doubtful = unknown.find(({ meta }) => meta.version === shortVersion(old.version))
     if (doubtful !== undefined && replicas.length === 0)
       note(`lost workflows were not looked for, because ${doubtful.name} does not say whether it belongs to ${name}`)
@@ -93,13 +95,13 @@ export class RunCheck {
   }
 
   async #requireServed(next: RunningRelease): Promise<void> {
-    const isLost = (kind: string): boolean => this.#stayingReplicas(kind).length === 0
-    const missing = [...this.#oldReplicas.keys()].filter(isLost)
+    const missing = await this.#findLost([...this.#oldReplicas.keys()])
     await this.#readOpenRuns(missing)
     const needed = missing.filter((kind) => this.#openRuns.get(kind)!.count > 0)
-    await this.#waitForLateStart(next, () => !needed.some(isLost))
-    this.#noteUnread(missing.filter(isLost))
-    const lost = needed.filter(isLost)
+    await this.#waitForLateStart(next, needed)
+    const unserved = await this.#findLost(missing)
+    this.#noteUnread(unserved)
+    const lost = needed.filter((kind) => unserved.includes(kind))
     if (lost.length === 0) return
     const counted = lost.map((kind) => `${kind} (${this.#openRuns.get(kind)!.count})`).join(', ')
     throw refusal(
@@ -109,11 +111,34 @@ export class RunCheck {
   }
 
   /** A folder counts as ready when it listens or has stayed up, which can be long before it joins the mesh. */
-  async #waitForLateStart(next: RunningRelease, isServed: () => boolean): Promise<void> {
+  async #waitForLateStart(next: RunningRelease, kinds: readonly string[]): Promise<void> {
     const { release, startMs } = this.#context
     const deadline = performance.now() + (release.start === undefined ? scaled(LATE_WORKFLOW_MS) : startMs)
-    await pollUntil(() => isServed() || next.state !== 'running' || performance.now() > deadline, SERVED_POLL_MS)
+    while ((await this.#findLost(kinds)).length > 0 && next.state === 'running' && performance.now() <= deadline)
+      await delay(SERVED_POLL_MS, undefined, { signal: currentScope().signal })
     if (next.state !== 'running') this.rethrowWithAdvice(next.failure())
+  }
+
+  /** Returns the kinds that no staying replica serves. One that appears meanwhile does not count yet, as it may be old. */
+  async #findLost(kinds: readonly string[]): Promise<string[]> {
+    const served = kinds.map((kind) => ({ kind, replicas: this.#stayingReplicas(kind) }))
+    if (served.some(({ replicas }) => replicas.length > 0)) await this.#addLateReplicas()
+    return served.filter(({ replicas }) => replicas.every((one) => this.#isReplaced(one))).map(({ kind }) => kind)
+  }
+
+  /** An old replica can be restarted during the check, and the record of one on another host can come late. */
+  async #addLateReplicas(): Promise<void> {
+    const { runtime, name } = this.#context
+    const { replicas } = await findDeployedReplicas(runtime, name, this.#hosts)
+    const isOld = ({ host, instance }: DeployedReplica): boolean =>
+      host !== runtime.self.id || (this.#oldVersion !== undefined && instance.meta.version === this.#oldVersion)
+    this.#addReplaced(replicas.filter((replica) => isOld(replica) && !this.#isReplaced(replica.record)))
+  }
+
+  #addReplaced(replicas: readonly DeployedReplica[]): void {
+    this.#replaced.push(...replicas)
+    for (const { record, kinds } of replicas.filter(({ host }) => host === this.#context.runtime.self.id))
+      for (const kind of kinds) this.#oldReplicas.set(kind, record)
   }
 
   /** Passes on the warnings of their trials. Returns the peer ids of those that have greenroom 0.5.0. */

@@ -1,4 +1,5 @@
 // What the open runs of workflows mean for deploys and rollbacks.
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { STORE_PAGE } from '../../durable/store/format.ts'
@@ -173,17 +174,47 @@ describe('a deployed folder', () => {
   })
 })
 
-test('the first of two hosts refuses to lose a workflow, unless the rollout leaves the other out', async () => {
-  await hostHere(studio)
-  await using _beta = await new Host(studio, 'beta', []).start()
-  const store = `GREENROOM_STORE=sqlite:${join(studio.folder, 'shop.db')}`
-  await command(0, 'deploy', shop.write({ order: [] }), '--on', 'alpha', 'beta', '--env', store)
-  const first = await versions()
-  await startRun()
-  expect(await refusalOf(shop.write({}))).toMatch(LOST)
-  expect(await versions()).toEqual(first)
-  await command(0, 'deploy', shop.file, '--on', 'alpha')
-  await finishRun()
+describe('the first of two hosts', () => {
+  async function deployOnBoth(): Promise<void> {
+    const store = `GREENROOM_STORE=sqlite:${join(studio.folder, 'shop.db')}`
+    await command(0, 'deploy', shop.write({ order: [] }), '--on', 'alpha', 'beta', '--env', store)
+  }
+
+  async function restartReplicaOn(host: string): Promise<void> {
+    const where = { groups: ['entity:order'], root: findActors(host)[0]! }
+    const current = () => findActors({ where })[0]?.id
+    await eventually('it serves', () => current() !== undefined, 30_000)
+    const crashed = current()!
+    await command(0, 'call', crashed, 'changing#crash')
+    await eventually('it serves again', () => ![undefined, crashed].includes(current()), 30_000)
+  }
+
+  beforeEach(async () => await hostHere(studio))
+
+  test('refuses to lose a workflow, unless the rollout leaves the other out', async () => {
+    await using _beta = await new Host(studio, 'beta', []).start()
+    await deployOnBoth()
+    const first = await versions()
+    await startRun()
+    expect(await refusalOf(shop.write({}))).toMatch(LOST)
+    expect(await versions()).toEqual(first)
+    await command(0, 'deploy', shop.file, '--on', 'alpha')
+    await finishRun()
+  })
+
+  test.for(['alpha', 'beta'])('also refuses if an old replica appears on %s during the start', async (host) => {
+    await using _beta = await new Host(studio, 'beta', []).start()
+    await deployOnBoth()
+    const first = await versions()
+    await startRun()
+    const gate = join(studio.folder, 'gate')
+    const refusal = refusalOf(shop.write({}, { gate }))
+    await eventually('the new release starts', () => shop.effects().includes('held'), 30_000)
+    await restartReplicaOn(host)
+    writeFileSync(gate, '')
+    expect(await refusal).toMatch(LOST)
+    expect(await versions()).toEqual(first)
+  })
 })
 
 test('a rollback on a host of 0.5.0 goes ahead, and says that it has no check', { timeout: INSTALL_MS }, async () => {
