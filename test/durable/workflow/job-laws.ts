@@ -14,6 +14,8 @@ const UNSTORED_TURNS = 4
 const TAKEOVERS_PER_CHANGE = 2
 
 export type PauseMark = 'paused' | 'resumed'
+/** In between, replicas that cannot see each other take over the dispatcher about once a second. */
+export type SplitMark = 'split' | 'healed'
 
 interface Witnessed {
   readonly type: string
@@ -68,12 +70,15 @@ export function* outOfTurn(events: readonly Witnessed[]): Generator<object> {
   const turns: string[] = []
   /** By tenant, since the last change of replicas. */
   let repeats: Map<string, number> | undefined
+  let isSplit = false
   for (const event of events) {
+    if (event.type === 'split' || event.type === 'healed') isSplit = event.type === 'split'
     if (event.type === 'unhealthy') repeats = new Map()
     if (!isOfJob(event) || event.workflow !== 'turnJob' || event.type !== 'job begins') continue
     const { tenant, key } = event
     const isRepeat = turns.slice(-UNSTORED_TURNS).includes(tenant)
     turns.push(tenant)
+    if (isRepeat && isSplit) continue
     if (isRepeat && repeats !== undefined) {
       repeats.set(tenant, (repeats.get(tenant) ?? 0) + 1)
       if (repeats.get(tenant)! <= TAKEOVERS_PER_CHANGE) continue

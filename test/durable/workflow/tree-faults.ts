@@ -115,6 +115,7 @@ async function cutFromStore(site: TreeSite, victim: Replica, how: 'silence' | 'r
 /** Both sides keep the store, so every replica stays healthy. */
 async function split(site: TreeSite, victim: Replica): Promise<void> {
   const early = await site.holdSteps()
+  site.mark('split', [victim])
   victim.program.type('split')
   await delay(LONG_SILENCE_MS)
   // Each side now takes the other for dead. Either may check a run, so it takes many for the far side to check some.
@@ -123,6 +124,7 @@ async function split(site: TreeSite, victim: Replica): Promise<void> {
   assert.equal(await findActor(victim.name), undefined, 'the mesh has not split')
   victim.program.type('heal')
   await afterReturn(victim)
+  site.mark('healed', [victim])
   await Promise.all([early.finish(), late.finish()])
 }
 

@@ -3,14 +3,14 @@ import { isDeepStrictEqual } from 'node:util'
 import type { RunState } from '../../../index.ts'
 import type { JobEvent } from './fixtures/limited-jobs.ts'
 import { AT_ONCE, type Plan, type StepEvent } from './fixtures/tree.ts'
-import { beyondRates, beyondSlots, duringPause, outOfTurn, type PauseMark } from './job-laws.ts'
+import { beyondRates, beyondSlots, duringPause, outOfTurn, type PauseMark, type SplitMark } from './job-laws.ts'
 import { FAILED, resultOf } from './tree-plans.ts'
 
 /**
  * From `suspect` until `trusted`, a replica may be dead or frozen. Its steps can then act after their blocks have ended.
  * From `unhealthy` until `healthy`, it may lose its unfinished steps, which then begin again.
  */
-export type Mark = 'suspect' | 'trusted' | 'unhealthy' | 'healthy' | PauseMark
+export type Mark = 'suspect' | 'trusted' | 'unhealthy' | 'healthy' | PauseMark | SplitMark
 
 /** What the witness records, outside the store. `at` is by `Date.now()`. */
 export type TreeEvent = (StepEvent | JobEvent | { readonly type: Mark }) & {
