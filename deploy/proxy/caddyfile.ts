@@ -31,9 +31,12 @@ const SEND_ONCE = [
 ]
 
 /** A reload ends this wait, in a pause. Each try adds a cookie to the answer, and 111 fit into 16 KiB of headers. */
-const WAIT_FOR_HOST = ['lb_try_duration 30s', 'lb_try_interval 300ms']
-/** Tries without a pause outlast a reload. Each picks at random, so it may meet the same lost host again. */
-const TRY_AT_ONCE = ['lb_retries 10']
+const WAIT_FOR_HOST = ['lb_try_duration 30s', 'lb_try_interval 340ms']
+/**
+ * Tries without a pause outlast a reload. Each picks at random, so it may meet the same lost host again.
+ * If one of two hosts is lost, about one request in a million meets it every time.
+ */
+const TRY_AT_ONCE = ['lb_retries 20']
 
 // The error route also gets the errors of a site's own directives, and must not let a request past a failed
 // `forward_auth`. So the proxy's matcher leaves a mark, as the capture of a regular expression.
