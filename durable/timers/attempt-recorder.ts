@@ -2,10 +2,12 @@ import { pause } from '../../node/async/wait-at-most.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { ENTITY_POLL_MS, type Refusal } from '../kind/protocol.ts'
+import { actorPauseMs } from '../routing/retry-policy.ts'
 import type { RetryLog } from '../store/retry-log.ts'
 import type { StoreClock } from '../store/store-clock.ts'
 import type { TimerEntry } from '../store/store.ts'
 import { readTimer, withStatus } from '../store/timer-status.ts'
+import { isUnchanged } from '../store/timer-swap.ts'
 import type { Loads } from '../transaction/batches.ts'
 import type { KindCounts } from '../transaction/kind-counts.ts'
 import type { AttemptResult } from './attempt.ts'
@@ -147,10 +149,21 @@ export class AttemptRecorder {
   /** Returns undefined if the store has failed. */
   async #swapOnce(work: Work, from: TimerEntry, to: TimerEntry): Promise<boolean | undefined> {
     try {
-      return (await this.#context.swaps.swap(from, to)) || (await this.#swapOverwritten(work, to))
+      return (await this.#swapUnlessChanged(from, to)) || (await this.#swapOverwritten(work, to))
     } catch (error) {
       this.#context.retryLog.report(`recording an attempt of ${JSON.stringify(from.path)}`, error)
       return undefined
+    }
+  }
+
+  /** PostgreSQL skips a locked timer, although the lock may be that of another replica's swap which changes nothing. */
+  async #swapUnlessChanged(from: TimerEntry, to: TimerEntry): Promise<boolean> {
+    const { swaps, loads, runtime } = this.#context
+    for (let pauses = 0; ; pauses++) {
+      if (await swaps.swap(from, to)) return true
+      if (!isUnchanged(from, await loads.loadTimer(from))) return false
+      const ms = actorPauseMs(pauses)
+      if (ms > 0) await pause(ms, { timer: startRealTimer, scopes: [runtime.scope] })
     }
   }
 

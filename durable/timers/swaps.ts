@@ -13,7 +13,7 @@ export class Swaps {
     this.#loads = new Loads(store)
   }
 
-  /** Returns false if the timer has changed or is gone. After a rejection, the change may have been made. */
+  /** Returns false if the timer has changed, is gone or is locked. After a rejection, the change may have been made. */
   swap(from: TimerEntry, to: TimerEntry, body?: Uint8Array): Promise<boolean> {
     return this.#batcher.ask({ from, to, body })
   }

@@ -167,8 +167,8 @@ function fencedBases(schema: string): string {
 }
 
 /**
- * A locked timer is being changed, so it is skipped, and this statement cannot deadlock with a commit. With a synchronous
- * standby it always waits, because no timer may run that a failover could lose.
+ * A locked timer is skipped, so this statement cannot deadlock with a commit. The timer may still be unchanged afterwards.
+ * With a synchronous standby it always waits, because no timer may run that a failover could lose.
  */
 function swapTimers(schema: string): string {
   const sync = `case when $3 or current_setting('synchronous_standby_names') <> '' then ${DURABLE}
