@@ -23,6 +23,7 @@ import { type Host, whyNoNetwork } from './support/network.ts'
 
 /** Longer than a verdict takes in the profile `lan`. */
 const VERDICT_MS = 12_000
+const AWAIT_RELAY = new URL('fixtures/handover/await-relay.ts', import.meta.url)
 
 expectNothingLeft()
 
@@ -98,6 +99,9 @@ test.skipIf(whyNoNetwork() !== undefined).each(['runs', 'announces the same addr
     }
     const next = await start(one, SHOP, shop)
     await next.waitForLine('serving')
+    // A peer of 0.6.0 finds no route by itself, so its calls fail until the old tree has published its reservations.
+    const waiter = await start(one, AWAIT_RELAY, {})
+    expect(await waiter.waitForExit(30_000)).toEqual({ code: 0, signal: null })
     const readers = [
       await start(two, READER, { join }),
       await start(three, await releasedFixture(READER, '0.6.0', ['jobs.ts']), { join }),
