@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
-import { oldestAndNewest, releasedBuild, releasesSince } from '../support/released.ts'
+import { oldestAndNewest, releasedBuild, releasesBefore } from '../support/released.ts'
 import { block, closePorts, openOnly, translate } from './support/firewall.ts'
 import { startMachines } from './support/machines.ts'
 import { expectCalls, expectRoute, joinWithChild } from './support/neighbours.ts'
@@ -206,20 +206,23 @@ describe.skipIf(reason !== undefined)(
       },
     )
 
-    test.for(oldestAndNewest(releasesSince('0.1.0')))('names a peer of %s that has to be upgraded', async (release) => {
-      const build = await releasedBuild(release)
-      using machines = startMachines(4)
-      const [hub, one, two, three] = machines.hosts as [Host, Host, Host, Host]
-      machines.network.split([one], [two, three])
-      await startUp(machines, hub, '--relay', 'offer')
-      const a = await joinWithChild(machines, one, hub, { name: 'a' })
-      await joinWithChild(machines, two, hub, { name: 'old', profile: 'lan' }, build)
-      await joinWithChild(machines, three, hub, { name: 'using', profile: 'lan', relay: 'use' }, build)
-      expect(await a.call('a', 'tryCall', 'old')).toMatch(/no route to old .*before 0.7.0.*relay: 'use': upgrade old/)
-      expect(await a.call('a', 'tryCall', 'old-child')).toMatch(/no route to old-child .*before 0.7.0/)
-      await expectCalls(a, 'a', 'using')
-      expect(await a.call('a', 'verdicts')).toBe(0)
-    })
+    test.for(oldestAndNewest(releasesBefore('0.7.0')))(
+      'names a peer of %s that has to be upgraded',
+      async (release) => {
+        const build = await releasedBuild(release)
+        using machines = startMachines(4)
+        const [hub, one, two, three] = machines.hosts as [Host, Host, Host, Host]
+        machines.network.split([one], [two, three])
+        await startUp(machines, hub, '--relay', 'offer')
+        const a = await joinWithChild(machines, one, hub, { name: 'a' })
+        await joinWithChild(machines, two, hub, { name: 'old', profile: 'lan' }, build)
+        await joinWithChild(machines, three, hub, { name: 'using', profile: 'lan', relay: 'use' }, build)
+        expect(await a.call('a', 'tryCall', 'old')).toMatch(/no route to old .*before 0.7.0.*relay: 'use': upgrade old/)
+        expect(await a.call('a', 'tryCall', 'old-child')).toMatch(/no route to old-child .*before 0.7.0/)
+        await expectCalls(a, 'a', 'using')
+        expect(await a.call('a', 'verdicts')).toBe(0)
+      },
+    )
 
     test("relays nothing with relay: 'off'", async () => {
       using machines = startMachines(3)

@@ -23,6 +23,7 @@ const MIGRATIONS: Partial<Record<Release, Record<string, number>>> = {
   '0.4.0': { SQLite: 2, PostgreSQL: 3 },
   '0.5.0': { SQLite: 3, PostgreSQL: 4 },
   '0.6.0': { SQLite: 3, PostgreSQL: 5 },
+  '0.7.0': { SQLite: 3, PostgreSQL: 6 },
 }
 
 let postgres: Postgres | undefined

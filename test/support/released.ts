@@ -12,6 +12,7 @@ const RELEASES = {
   '0.4.0': '4f4197bb',
   '0.5.0': 'e70fdcbb',
   '0.6.0': 'df818907',
+  '0.7.0': '8195cab5',
 } as const
 
 /** Development packages that a release needs neither to run nor to build. They are most of a full install. */
