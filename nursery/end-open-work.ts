@@ -1,9 +1,9 @@
 // The last step of a nursery: ending the calls, streams and contexts that its code has left open.
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { endWork } from '../node/actor/contain-failure.ts'
 import { warnOfSlowness } from '../node/actor/log.ts'
-import { isOwnFailure, logLostError } from '../node/actor/lost-errors.ts'
+import { logLostError } from '../node/actor/lost-errors.ts'
 import { warnOften } from '../node/actor/warn-rarely.ts'
-import { RemoteActorError } from '../node/errors/errors.ts'
 import type { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { isAnyCancellationError } from '../node/scopes/cancellation-errors.ts'
 import { OpenCall, OpenResource, type OpenWork, type WorkList } from '../node/scopes/open-work.ts'
@@ -37,8 +37,12 @@ export class InnerNursery extends OpenResource {
     return open.length === 0 ? name : `${name} (with ${describeAll(open)})`
   }
 
+  get scope(): CancelScope {
+    return this.#nursery.scope
+  }
+
   get isInUse(): boolean {
-    return !this.#nursery.scope.cancelled
+    return !this.scope.cancelled
   }
 
   async close(): Promise<void> {
@@ -93,18 +97,7 @@ async function closeUnused(nursery: EndingNursery, left: () => OpenWork[]): Prom
     await nextTurn()
     const unused = resources().filter(({ isInUse }) => !isInUse)
     if (unused.length === 0) return
-    await Promise.all(unused.map(async (resource) => await close(nursery, resource)))
-  }
-}
-
-async function close({ name, scope }: EndingNursery, resource: OpenResource): Promise<void> {
-  try {
-    await resource.close(name)
-  } catch (error) {
-    const isCancel = error instanceof RemoteActorError ? !isOwnFailure(error) : isAnyCancellationError(error)
-    if (!isCancel) logLostError(`${resource.what}, which ${name} has left open, has failed`, error, scope)
-  } finally {
-    resource.unlink()
+    await Promise.all(unused.map(async (resource) => await endWork(resource, nursery.name, nursery.scope)))
   }
 }
 

@@ -1,6 +1,7 @@
 import { waitForLeadership, type Leadership } from '../discovery/arbiter/leadership.ts'
 import { memberDiscovery } from '../discovery/shell/discovery.ts'
 import { checkActorName } from '../node/input/actor-name.ts'
+import { containFailure } from '../node/actor/contain-failure.ts'
 import { currentActor } from '../node/actor/current-actor.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
@@ -70,7 +71,7 @@ async function runWhileArbiter<T>(body: (leadership: Leadership) => T | Promise<
         const stop = (): void => scope.cancel("the arbiter's leadership was lost")
         if (leadership.signal.aborted) stop()
         else leadership.signal.addEventListener('abort', stop, { once: true })
-        return await body(leadership)
+        return await containFailure('the work of runOnArbiter', () => body(leadership))
       })
       if (!cancelled && !leadership.signal.aborted) return value
     } catch (error) {

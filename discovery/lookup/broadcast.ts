@@ -120,7 +120,7 @@ export async function broadcast<F extends AnyFunction>(
     await Promise.all(parts.map(async (part) => await perform(discovery, part, call, outcomes)))
   const calls =
     tracing === undefined ? callAll() : traced(broadcastSpan(tracing, functionId, discovery, records.length), callAll)
-  await trackCall(currentScope().work, `broadcasting ${functionId}`, calls)
+  await trackCall(currentScope(), `broadcasting ${functionId}`, calls)
   // The caller's own cancellation is thrown, not reported as outcomes.
   currentScope().throwIfCancelled()
   return records.map(

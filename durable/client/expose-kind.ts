@@ -57,8 +57,8 @@ export function exposeKind(kind: Kind, more: Readonly<Record<string, AnyFunction
       checkFilter('list', query)
       return listing(`listing the entities '${kind.name}'`, list(kind, readOptions('list', query, LIST_OPTIONS)))
     },
-    count: (filter = {}) => trackCall(currentScope().work, `counting the entities '${kind.name}'`, count(kind, filter)),
-    erase: (selection) => trackCall(currentScope().work, `erasing entities '${kind.name}'`, erase(kind, selection)),
+    count: (filter = {}) => trackCall(currentScope(), `counting the entities '${kind.name}'`, count(kind, filter)),
+    erase: (selection) => trackCall(currentScope(), `erasing entities '${kind.name}'`, erase(kind, selection)),
   }
 }
 

@@ -62,7 +62,7 @@ export class Handle<State> implements Entity<State> {
   }
 
   call(name: string, args: readonly unknown[]): Promise<unknown> {
-    return trackCall(currentScope().work, `calling ${this.kind}#${name}`, this.#call(name, args))
+    return trackCall(currentScope(), `calling ${this.kind}#${name}`, this.#call(name, args))
   }
 
   async #call(name: string, args: readonly unknown[]): Promise<unknown> {
@@ -74,7 +74,7 @@ export class Handle<State> implements Entity<State> {
 
   read(): Promise<State> {
     const read = async (): Promise<unknown> => await (await loadClient()).read(this.kind, this.key, this.#options)
-    return trackCall(currentScope().work, `reading an entity '${this.kind}'`, read()) as Promise<State>
+    return trackCall(currentScope(), `reading an entity '${this.kind}'`, read()) as Promise<State>
   }
 
   watch(): AsyncGenerator<State, void> {

@@ -90,7 +90,7 @@ export class RunHandle implements WorkflowRun {
     if (this[HAS_TRANSACTION])
       throw new InvalidArgument("a retry cannot join a transaction: call it after the commit, without 'transaction'")
     const retrying = import('./retry-runs.ts').then(({ retryRun }) => retryRun(this, options))
-    return await trackCall(currentScope().work, `retrying a run of '${this.workflow}'`, retrying)
+    return await trackCall(currentScope(), `retrying a run of '${this.workflow}'`, retrying)
   }
 
   async result(): Promise<unknown> {

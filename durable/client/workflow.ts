@@ -85,13 +85,13 @@ export function workflow<
     (act: BulkAct) =>
     (filter: BulkOptions): Promise<BulkReport> => {
       const changing = import('./retry-runs.ts').then((code) => code.changeMany(act, module as Workflow, filter))
-      return trackCall(currentScope().work, `calling ${act}() of '${name}'`, changing)
+      return trackCall(currentScope(), `calling ${act}() of '${name}'`, changing)
     }
   const changePause =
     (act: 'pause' | 'resume') =>
     (...args: unknown[]): Promise<unknown> => {
       const changing = import('./change-pause.ts').then((code) => code.changePause(act, name, args))
-      return trackCall(currentScope().work, `calling ${act}() of '${name}'`, changing)
+      return trackCall(currentScope(), `calling ${act}() of '${name}'`, changing)
     }
   const starts = bulkStarts(kind)
   // The methods are not enumerable, because a module is copied to the actors that serve it.
@@ -177,7 +177,7 @@ function servedFollow(kind: Kind): (to: unknown) => AsyncGenerator<unknown, void
 function bulkStarts(kind: Kind, options: RunStartOptions = {}): BulkStarts {
   return {
     startMany: (...args) =>
-      trackCall(currentScope().work, `calling startMany() of '${kind.name}'`, startMany(kind, options, args)),
+      trackCall(currentScope(), `calling startMany() of '${kind.name}'`, startMany(kind, options, args)),
     with: (more) => bulkStarts(kind, { ...options, ...readStartOptions(more, 'workflow.with') }),
   }
 }

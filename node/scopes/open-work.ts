@@ -1,5 +1,12 @@
 // What a nursery has begun in other actors. `nursery/end-open-work.ts` ends it.
 
+/** The part of a `CancelScope` that its work needs. That class imports this file. */
+export interface WorkScope {
+  readonly work: WorkList | undefined
+  readonly cancelled: boolean
+  lineage(): readonly object[]
+}
+
 /** An entry of a {@link WorkList}. Linking it is cheaper than a Set, and every call in a nursery pays for that. */
 export abstract class OpenWork {
   /** What the user's code holds: a promise, a stream or a context. */
@@ -9,6 +16,8 @@ export abstract class OpenWork {
   next: OpenWork | undefined
   /** Describes the work in warnings. */
   abstract get what(): string
+  /** The scope whose cancel ends it. */
+  abstract readonly scope: WorkScope
 
   unlink(): void {
     this.list?.remove(this)
@@ -19,10 +28,12 @@ export abstract class OpenWork {
 export class OpenCall extends OpenWork {
   /** Set by a nursery that waits. */
   onEnd: ((error: unknown) => void) | undefined
+  readonly scope: WorkScope
   readonly #call: { readonly doing: string }
 
-  constructor(call: { readonly doing: string }, outcome: Promise<unknown>) {
+  constructor(call: { readonly doing: string }, outcome: Promise<unknown>, scope: WorkScope) {
     super()
+    this.scope = scope
     this.#call = call
     this.handle = outcome
   }
@@ -58,7 +69,7 @@ export class WorkList {
   #isClosed = false
 
   constructor(outer: WorkList | undefined) {
-    this.outer = outer === undefined ? undefined : outer.#nearestOpen
+    this.outer = outer === undefined ? undefined : outer.nearestOpen
   }
 
   get isEmpty(): boolean {
@@ -67,7 +78,7 @@ export class WorkList {
 
   /** Work that begins after {@link close} goes to the enclosing nursery, if there is one. */
   add<Work extends OpenWork>(work: Work): Work {
-    const list = this.#nearestOpen
+    const list = this.nearestOpen
     if (list === undefined) return work
     work.list = list
     work.previous = list.#newest
@@ -106,15 +117,15 @@ export class WorkList {
     return all.toReversed()
   }
 
-  get #nearestOpen(): WorkList | undefined {
+  get nearestOpen(): WorkList | undefined {
     if (!this.#isClosed) return this
-    return this.outer === undefined ? undefined : this.outer.#nearestOpen
+    return this.outer === undefined ? undefined : this.outer.nearestOpen
   }
 }
 
 /** Makes a nursery wait for a call that takes several steps. Returns the promise to give to the user's code. */
-export function trackCall<T>(work: WorkList | undefined, doing: string, steps: Promise<T>): Promise<T> {
-  if (work === undefined) return steps
+export function trackCall<T>(scope: WorkScope, doing: string, steps: Promise<T>): Promise<T> {
+  if (scope.work === undefined) return steps
   const outcome = steps.then(
     (value) => {
       call.end()
@@ -125,7 +136,7 @@ export function trackCall<T>(work: WorkList | undefined, doing: string, steps: P
       throw error
     },
   )
-  const call = work.add(new OpenCall({ doing }, outcome))
+  const call = scope.work.add(new OpenCall({ doing }, outcome, scope))
   return outcome
 }
 

@@ -1,3 +1,4 @@
+import { containFailure } from '../../node/actor/contain-failure.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
@@ -69,7 +70,8 @@ export class SupervisedTask<T> implements Supervised {
 
   async #perform(scope: CancelScope): Promise<ChildExit> {
     try {
-      this.#last = { value: await scope.runIn(this.#context, async () => await this.#task()) }
+      const run = async (): Promise<T> => await containFailure(`the task '${this.name}'`, this.#task)
+      this.#last = { value: await scope.runIn(this.#context, run) }
       return { kind: 'normal' }
     } catch (error) {
       this.#last = { error }

@@ -86,7 +86,8 @@ export class PoolTask extends CancelListener {
   listen(): void {
     const { signals } = this.options
     // A stream lists itself.
-    if (this.onStream === undefined) this.#open = this.scope.work?.add(new OpenCall(this, this.outcome.promise))
+    if (this.onStream === undefined)
+      this.#open = this.scope.work?.add(new OpenCall(this, this.outcome.promise, this.scope))
     this.scope.link(this)
     if (signals.length === 0 || this.cancelled !== undefined) return
     this.#unsubscribe = onAbort(signals, (error) =>

@@ -97,7 +97,7 @@ export class Service {
     const { id, kind } = exposed
     if (kind === 'stream') return this.stream(id, ...args) as ServiceResult<F>
     const outcome = this.#callNow(id, args) ?? this.#callInSteps(id, args)
-    return withIterationError(exposed, trackCall(currentScope().work, this.#calling(id), outcome)) as ServiceResult<F>
+    return withIterationError(exposed, trackCall(currentScope(), this.#calling(id), outcome)) as ServiceResult<F>
   }
 
   /** Calls a function by `namespace#name`, untyped: for callers that do not have the module. */
@@ -107,7 +107,7 @@ export class Service {
     } catch (error) {
       return Promise.reject(error)
     }
-    return trackCall(currentScope().work, this.#calling(functionId), this.#callInSteps(functionId, args))
+    return trackCall(currentScope(), this.#calling(functionId), this.#callInSteps(functionId, args))
   }
 
   /** Like {@link call}, for an `async function*`. */

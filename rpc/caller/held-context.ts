@@ -1,8 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { containFailure } from '../../node/actor/contain-failure.ts'
 import { isOwnFailure, logLostError } from '../../node/actor/lost-errors.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { Cancelled, DeadlineExceeded, ProtocolError } from '../../node/errors/errors.ts'
-import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { CancelScope, currentScope, currentSignal, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { dependOn } from '../../node/scopes/open-work.ts'
 import { cancelScope, checkBody } from '../../node/scopes/timeouts.ts'
 import { atCallSite } from '../codec/call-site.ts'
@@ -69,7 +70,7 @@ export class HeldContext {
       const { value } = await cancelScope(async (scope) => {
         const unlink = this.#failed.onCancel(() => scope.cancel(`${this.#usage.what} has ended with an error`))
         try {
-          return await body(scope.signal)
+          return await containFailure('the body of context.run', () => body(currentSignal()))
         } finally {
           unlink()
         }

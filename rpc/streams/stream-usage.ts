@@ -26,7 +26,7 @@ export class StreamUsage extends OpenResource {
   waiting = 0
   /** Set once its clean-up has begun. */
   isEnding = false
-  readonly #scope: CancelScope
+  readonly scope: CancelScope
   readonly #close: () => Promise<unknown>
   #closed: { readonly error: unknown } | undefined
   #isFinished = false
@@ -42,18 +42,18 @@ export class StreamUsage extends OpenResource {
     super()
     this.handle = handle
     this.what = what
-    this.#scope = scope
+    this.scope = scope
     this.#close = close
     usages.set(handle, this)
   }
 
   get isInUse(): boolean {
-    return !this.isEnding && !this.#scope.cancelled && (this.isLoop || this.waiting > 0)
+    return !this.isEnding && !this.scope.cancelled && (this.isLoop || this.waiting > 0)
   }
 
   async close(nursery: string): Promise<void> {
     const cure = "use it inside the nursery, return it from the nursery's body, or open it before the nursery"
-    if (!this.isEnding) this.failReads(this.#scope.reason ?? closedError(this.what, `${nursery} has ended: ${cure}`))
+    if (!this.isEnding) this.failReads(this.scope.reason ?? closedError(this.what, `${nursery} has ended: ${cure}`))
     await this.#close().finally(() => this.finish())
   }
 
@@ -70,7 +70,7 @@ export class StreamUsage extends OpenResource {
    *
    * @param opener its cancel logs the error at once, because the process may be about to exit
    */
-  onFailure(error: unknown, opener: CancelScope = this.#scope): void {
+  onFailure(error: unknown, opener: CancelScope = this.scope): void {
     if (this.#isFinished || !isOwnFailure(error)) return this.finish()
     const logUnread = (): void => {
       if (this.isLoop || this.waiting > 0) return
@@ -89,7 +89,7 @@ export class StreamUsage extends OpenResource {
   onLoopCancelled(reason: Cancelled): void {
     const cure = 'to put a time limit on one read, call next() on the stream itself'
     const why = `a loop over it was cancelled (${reason.why}): ${cure}`
-    this.failReads(this.#scope.reason ?? closedError(this.what, why, { cause: reason }))
+    this.failReads(this.scope.reason ?? closedError(this.what, why, { cause: reason }))
   }
 
   /** Call this when `return()` closes the stream. A loop calls that if its body was cancelled. */
