@@ -195,7 +195,7 @@ export { getArbiter, watchArbiter, type Arbiter, type ArbiterChange } from './di
 export { claim, type Claim, type ClaimOptions } from './discovery/arbiter/claim.ts'
 export { compareFencingTokens, type FencingToken } from './discovery/arbiter/fencing-token.ts'
 export type { Leadership } from './discovery/arbiter/leadership.ts'
-export { singleton, type SingletonRun } from './discovery/arbiter/singleton.ts'
+export { singleton, type SingletonOptions, type SingletonRun } from './discovery/arbiter/singleton.ts'
 export { runOnArbiter, type RunOnArbiterOptions } from './nursery/run-on-arbiter.ts'
 
 // # Specialist names

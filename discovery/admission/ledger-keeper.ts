@@ -46,6 +46,8 @@ export interface LedgerKeeperOptions {
   readonly scope: CancelScope
   readonly secrets: MeshSecrets
   readonly discovery: Discovery
+  /** Peer ids of the roots that this one was told to join. */
+  readonly seeds?: readonly string[]
   readonly files: MeshFiles
   /** Called when secrets or bans change, so that children can be updated. */
   readonly onChange: (access: Access) => void
@@ -341,18 +343,19 @@ export class LedgerKeeper {
       this.#options.discovery.hint([{ peerId: peer, addrs, eager: true }])
     } catch (error) {
       if (this.#closing.signal.aborted) return
-      this.#log[this.#levelOf(error)](`could not fetch the newest mesh secret: ${describeError(error)}`)
+      this.#log[this.#levelOf(error, peer)](`could not fetch the newest mesh secret: ${describeError(error)}`)
       this.#renewAt = performance.now() + jitter(this.#renewBackoff.next())
     } finally {
       this.#renewing = false
     }
   }
 
-  /** `DOORS_SHUT` warns once, and only without neighbours. Otherwise the peer is exiting or in another mesh. */
-  #levelOf(error: unknown): 'warn' | 'debug' {
+  /** `DOORS_SHUT` warns once, and only for a seed or without neighbours. Otherwise the peer is exiting or in another mesh. */
+  #levelOf(error: unknown, peer: string): 'warn' | 'debug' {
     const code = error instanceof GreenroomError ? error.code : undefined
     if (code === 'RENEWAL_REFUSED' || error instanceof FutureRotation) return 'warn'
-    if (code !== 'DOORS_SHUT' || this.#warnedOfRejection || this.#neighbours().length > 0) return 'debug'
+    if (code !== 'DOORS_SHUT' || this.#warnedOfRejection) return 'debug'
+    if (this.#neighbours().length > 0 && this.#options.seeds?.includes(peer) !== true) return 'debug'
     this.#warnedOfRejection = true
     return 'warn'
   }

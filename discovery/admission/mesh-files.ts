@@ -5,6 +5,7 @@ import type { KeyStore } from '../../node/network/security/identity.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'
+import { secretIdOf } from '../records/secret-proof.ts'
 import { MAX_ADDRESS_BOOK_BYTES } from '../seeds/address-book.ts'
 import { keepFoundingOfOthers } from './founding.ts'
 import { InvitationIssuer } from './invitations.ts'
@@ -37,6 +38,14 @@ import { belongsTo, nameInUse, onlyAGuest, readRuntimeLedger, readStoredMesh, ty
 /** Milliseconds after which the list of running programs of another boot or host is removed. */
 const STALE_RUNNING_MS = 24 * 3_600_000
 
+/** The ids of the secrets that this process has made, until a root starts with them. */
+const unusedSecrets = new Set<string>()
+
+/** Whether this process has just made the mesh's secret. It is true only for the first root that asks. */
+export function takeNewSecret({ ledger }: MeshFiles): boolean {
+  return unusedSecrets.delete(secretIdOf(ledger.newest))
+}
+
 /** The local files of a named mesh. */
 export interface MeshFiles {
   readonly rendezvous: Rendezvous
@@ -48,6 +57,8 @@ export interface MeshFiles {
   readonly profile: string
   /** The file of the highest term offset that this machine has seen. */
   readonly termOffset: string
+  /** The file that exists once the mesh has met another machine. */
+  readonly hasMet: string
   /** Stores the identity of an actor name from one start to the next. */
   keyFor(name: string): KeyStore
   /** Adds to the ledger what other programs of this machine have saved, then saves it and the secret. */
@@ -79,6 +90,7 @@ async function openOrFound(paths: MeshPaths, newSecret: Uint8Array | undefined):
   if (given !== undefined && stored.ledger !== undefined)
     if (stored.hasConflict || !belongsTo(stored.ledger, stored.membership, given)) throw nameInUse(paths)
   const first = given ?? stored.ledger?.newest ?? newSecret ?? randomBytes(SECRET_BYTES)
+  if (given === undefined && stored.ledger === undefined) unusedSecrets.add(secretIdOf(first))
   if (stored.membership === undefined) {
     // Founding a mesh of that name would hide the real one.
     if (given === undefined && (await storedGuestInvitation(paths)) !== undefined) throw onlyAGuest(mesh)
@@ -169,6 +181,7 @@ async function openDurable(
     addresses: paths.addresses,
     profile: join(kept, 'profile'),
     termOffset: join(kept, 'term-offset'),
+    hasMet: join(kept, 'has-met'),
     keyFor: (name) => {
       const store = keyStore(kept, name)
       const storeInRuntime = async (key: Uint8Array): Promise<Uint8Array> =>
@@ -205,6 +218,7 @@ async function openTransient({ mesh, runtime }: MeshPaths, secret: Uint8Array, r
     addresses: join(runtime, 'addresses.json'),
     profile: join(runtime, 'profile'),
     termOffset: join(runtime, 'term-offset'),
+    hasMet: join(runtime, 'has-met'),
     keyFor: (name) => keyStore(keys, name),
     save: () => saveInRuntime(runtime, ledger),
     readSecrets: async () => ((await readRuntimeLedger(runtime, mesh)) ?? ledger).secrets,

@@ -1,4 +1,6 @@
+import { containFailure } from '../../node/actor/contain-failure.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import {
@@ -26,6 +28,7 @@ import { coreLimits } from '../core/registry/limits.ts'
 import type { ClaimLimit } from '../core/state/claim-messages.ts'
 import { explainNoRoute } from '../lookup/warn-unreachable.ts'
 import { type Discovery, memberDiscovery, type Observation } from '../shell/discovery.ts'
+import { describeDoubt } from '../shell/event-handlers.ts'
 import { fencingToken, type FencingToken } from './fencing-token.ts'
 
 /** Claims that one actor holds or waits for. @limit Discovery */
@@ -66,7 +69,12 @@ export interface Claim extends AsyncDisposable {
    */
   check(): void
   /**
-   * Runs a function in a scope that is cancelled when the name is lost.
+   * Runs a function in a scope that is cancelled when the name is lost, or when the function throws. After a cancel it
+   * waits for the function's calls, streams and nurseries. It cannot wait for other promises that the function has not
+   * awaited, so start concurrent loops in a nursery if their clean-up takes time.
+   *
+   * An actor that stops keeps the name until the function has ended. If that outlasts its grace period, which is 1 s in
+   * a root, it warns and lets the lease run out.
    *
    * @throws FencedOut when the name was lost before the function ended
    */
@@ -93,7 +101,8 @@ interface Silence {
  *
  * Holders keep their names when the arbiter changes. A new arbiter grants free names only after a grace period (6, 12
  * and 40 s). Without a declared quorum, both sides of a partition may grant the same name. When it heals, the claim
- * with the lower token is lost.
+ * with the lower token is lost. A holder warns while its arbiter misses half of the roots that it knew, or one of its
+ * `join` addresses.
  *
  * A claim that gets no answer warns, after 4.5, 9 or 15 s, and goes on waiting. The warning names the actors between
  * which a route is missing, or says that no arbiter is elected.
@@ -112,8 +121,16 @@ interface Silence {
  * ```
  */
 export async function claim(name: string, options: ClaimOptions = {}): Promise<Claim> {
+  return await acquire(name, readOptions('claim', options, CLAIM_OPTIONS))
+}
+
+/** {@link claim} with checked options. @throws FencedOut with `replicas`, if no majority has voted in time */
+export async function acquire(
+  name: string,
+  options: ClaimOptions & { readonly replicas?: number | undefined },
+): Promise<Claim> {
   checkClaimName(name)
-  const { wait = true } = readOptions('claim', options, CLAIM_OPTIONS)
+  const { wait = true, replicas } = options
   const discovery = memberDiscovery()
   const scope = currentScope()
   scope.throwIfCancelled()
@@ -123,7 +140,7 @@ export async function claim(name: string, options: ClaimOptions = {}): Promise<C
       `this actor holds or waits for ${MAX_CLAIMS_PER_ACTOR} names: release some before it claims '${name}'`,
     )
   }
-  const held = new HeldName(discovery, ++lastId, name, wait)
+  const held = new HeldName(discovery, ++lastId, name, wait, replicas)
   const waiting = beginWait(`waiting for the name '${name}'`)
   const unlink = scope.onCancel((reason) => held.giveUp(reason))
   const unwatch = watchSilence(discovery, (silence) => held.onSilence(silence))
@@ -146,17 +163,25 @@ class HeldName implements Claim {
   readonly #discovery: Discovery
   readonly #id: number
   readonly #wait: boolean
+  readonly #replicas: number | undefined
   readonly #granted = Promise.withResolvers<void>()
   readonly #lost = new AbortController()
-  readonly #unlisten: () => void
+  readonly #unlisten: (() => void) | undefined
   #token: FencingToken | undefined
 
-  constructor(discovery: Discovery, id: number, name: string, wait: boolean) {
+  constructor(discovery: Discovery, id: number, name: string, wait: boolean, replicas: number | undefined) {
     this.name = name
     this.#discovery = discovery
     this.#id = id
     this.#wait = wait
-    this.#unlisten = discovery.onEvent((event) => this.#onEvent(event))
+    this.#replicas = replicas
+    const unlisten = discovery.onEvent((event) => this.#onEvent(event))
+    // Work that outlasts its actor keeps the name until the lease ends, but must not go on.
+    const unlink = discovery.life.onCancel(() => this.#lose(new FencedOut(name, 'was lost: its actor has ended')))
+    this.#unlisten = () => {
+      unlisten()
+      unlink()
+    }
   }
 
   get [UNSENDABLE](): string {
@@ -176,7 +201,7 @@ class HeldName implements Claim {
   }
 
   async granted(): Promise<void> {
-    this.#discovery.claim(this.#id, this.name)
+    this.#discovery.claim(this.#id, this.name, this.#replicas)
     await this.#granted.promise
   }
 
@@ -190,29 +215,39 @@ class HeldName implements Claim {
   }
 
   check(): void {
-    if (!this.held) this.#lose(new FencedOut(this.name, showLoss('lease', undefined)))
+    if (!this.held) this.#lose(new FencedOut(this.name, this.#showLoss('lease')))
     if (this.#lost.signal.aborted) throw this.#lost.signal.reason
   }
 
   async run<T>(body: () => T | Promise<T>): Promise<T> {
     this.check()
-    const { signal } = this.#lost
-    let unlink = (): void => {}
+    const { promise: ended, resolve: onEnd } = Promise.withResolvers<void>()
+    const work = { id: this.#id, name: this.name, ended }
+    this.#discovery.claimedWork.add(work)
     try {
-      const { value } = await cancelScope(async (scope) => {
-        unlink = onAbort([signal], () => scope.cancel(`the name '${this.name}' was lost`))
-        return await body()
-      })
-      this.check()
-      return value as T
+      return await this.#runUntilLost(body)
     } finally {
-      unlink()
+      this.#discovery.claimedWork.delete(work)
+      onEnd()
     }
+  }
+
+  async #runUntilLost<T>(body: () => T | Promise<T>): Promise<T> {
+    const actor = this.#discovery.scope
+    // The caller's scope may predate the actor, but the work must end with the actor. A link would bypass a shield.
+    const signals = currentScope().lineage().includes(actor) ? [this.signal] : [this.signal, actor.signal]
+    const { value } = await cancelScope(async (scope) => {
+      const unlink = onAbort(signals, () => scope.cancel(`the name '${this.name}' was lost`))
+      return await containFailure(`the work under the claim '${this.name}'`, body).finally(unlink)
+    })
+    this.check()
+    for (const signal of signals) signal.throwIfAborted()
+    return value as T
   }
 
   async release(): Promise<void> {
     this.#discovery.unclaim(this.#id)
-    this.#lose(new FencedOut(this.name, showLoss('released', undefined)))
+    this.#lose(new FencedOut(this.name, this.#showLoss('released')))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -224,6 +259,10 @@ class HeldName implements Claim {
       case 'claimed':
         if (event.id === this.#id) this.#grant(event.fence)
         return
+      case 'arbiter':
+      case 'arbiterMisses':
+        this.#warnOfSecondHolder()
+        return
       case 'claimWaits':
         if (event.id === this.#id && event.holder !== null && !this.#wait)
           this.#granted.reject(new NameTaken(this.name, this.#actor(event.holder)))
@@ -233,20 +272,39 @@ class HeldName implements Claim {
         return
       case 'claimLost':
         if (event.id !== this.#id) return
-        this.#lose(
-          new FencedOut(this.name, showLoss(event.why, event.holder === null ? undefined : this.#actor(event.holder))),
-        )
+        this.#lose(new FencedOut(this.name, this.#showLoss(event.why, event.holder)))
     }
   }
 
   #grant(fence: Fence): void {
     this.#token = fencingToken(fence)
     this.#granted.resolve()
+    this.#warnOfSecondHolder()
+  }
+
+  #warnOfSecondHolder(): void {
+    const { claims, provisional } = this.#discovery.state
+    // An older arbiter does not say what it misses.
+    const missing = claims.missing === undefined && provisional ? 'misses most of its roots' : claims.missing
+    if (this.#token === undefined || this.#replicas !== undefined || typeof missing !== 'string') return
+    const arbiter = `the arbiter ${showActor(this.#actor(claims.ackedBy!.peerId))}`
+    warnRarely(this.#discovery, 'discovery', describeDoubt(this.name, arbiter, missing))
+  }
+
+  #showLoss(why: ClaimLoss, holder: string | null = null): string {
+    switch (why) {
+      case 'released':
+        return 'was released'
+      case 'lease':
+        return `was lost: no ${this.#replicas === undefined ? 'arbiter' : 'majority of its replicas'} has answered for the length of a lease`
+      case 'fenced':
+        return `was lost: ${holder === null ? 'another actor was granted it' : `${showActor(this.#actor(holder))} holds it`} with a higher token`
+    }
   }
 
   #lose(reason: FencedOut): void {
     if (this.#lost.signal.aborted) return
-    this.#unlisten()
+    this.#unlisten?.()
     this.#lost.abort(reason)
     // If the claim is still pending, `claim()` rejects.
     this.#granted.reject(reason)
@@ -268,17 +326,6 @@ function refusal(name: string, limit: ClaimLimit): LimitExceeded {
   return limit === 'claims'
     ? new LimitExceeded('MAX_CLAIMS', `the mesh holds or waits for ${MAX_CLAIMS} names: '${name}' is one too many`)
     : new LimitExceeded('MAX_CLAIMS_WAITING', `${MAX_CLAIMS_WAITING} claims wait for the name '${name}' already`)
-}
-
-function showLoss(why: ClaimLoss, holder: ActorRef | undefined): string {
-  switch (why) {
-    case 'released':
-      return 'was released'
-    case 'lease':
-      return 'was lost: no arbiter has answered for the length of a lease'
-    case 'fenced':
-      return `was lost: ${holder === undefined ? 'another actor was granted it' : `${showActor(holder)} holds it`} with a higher token`
-  }
 }
 
 /** Reports that this actor's claims get no answer, once for each arbiter. Returns a function that stops watching. */

@@ -1,10 +1,32 @@
-import { warnRarely } from '../../node/actor/warn-rarely.ts'
+import { FencedOut } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { checkBody } from '../../node/scopes/timeouts.ts'
+import { coreLimits } from '../core/registry/limits.ts'
 import { memberDiscovery } from '../shell/discovery.ts'
-import { claim, type Claim } from './claim.ts'
+import { acquire, type Claim } from './claim.ts'
 import type { FencingToken } from './fencing-token.ts'
+import { watchReplicas } from './watch-replicas.ts'
+
+/** Options for `singleton`. */
+export interface SingletonOptions {
+  /**
+   * How many actors call this singleton, 1 to 100. The work then runs only while more than half of them can talk, so a
+   * partition or a restart cannot make it run twice. Default: none, and each side of a partition runs the work.
+   *
+   * Give all callers the same number, and endless work: a caller that has returned no longer counts. A new caller counts
+   * only after 6 s in profile `loopback`, 12 s in `lan` and 40 s in `wan`. A caller that lacks a majority warns and waits.
+   *
+   * The promise holds while no more than this many callers live, and while the work stops within a second of its cancel.
+   * Before a caller is replaced by one with a shorter profile, leave a pause of 40 s. The callers and the arbiter need
+   * release 0.8.0 or later.
+   */
+  readonly replicas?: number
+}
+
+const SINGLETON_OPTIONS: OptionTypes<SingletonOptions> = { replicas: option.integer(1, coreLimits.replicas) }
 
 /** One run of a singleton's work. */
 export interface SingletonRun {
@@ -22,11 +44,12 @@ export interface SingletonRun {
  *
  * The work runs while its actor holds the {@link claim} of that name, and the other callers wait. If the claim is lost,
  * the work is cancelled before the name is granted again. Once it has ended, its caller waits for the name again. When
- * the work returns or throws, or its caller is cancelled, the caller that has waited longest runs it next. A drain does
- * not wait for the work: it runs until its actor stops.
+ * the work returns or throws, or its caller is cancelled, the caller that has waited longest runs it next. Work that
+ * throws is first ended as in {@link Claim.run}. A drain does not wait for the work: it runs until its actor stops.
  *
  * Work can overrun its lease if it ignores cancellation or its process is frozen. Send `token` with every external
- * write, and have the resource reject lower tokens. Without declared electors, each side of a partition runs the work.
+ * write, and have the resource reject lower tokens. Without `replicas` or declared electors, each side of a partition
+ * runs the work, and the smaller side warns.
  *
  * @param name 1 to 256 bytes; it counts as one of this actor's claims
  * @returns the function's result, if this actor still holds the name then
@@ -36,32 +59,46 @@ export interface SingletonRun {
  * @throws GreenroomError `NO_ACTOR` if this process is not an actor
  * @example
  * ```ts
- * await singleton('clean-up', async ({ token, signal }) => {
+ * async function work({ token, signal }: SingletonRun): Promise<void> {
  *   while (!signal.aborted) await cleanUp(token)
- * })
+ * }
+ * await singleton('clean-up', work, { replicas: 3 })
  * ```
  */
-export async function singleton<T>(name: string, work: (run: SingletonRun) => T | Promise<T>): Promise<T> {
+export async function singleton<T>(
+  name: string,
+  work: (run: SingletonRun) => T | Promise<T>,
+  options: SingletonOptions = {},
+): Promise<T> {
   checkBody('singleton', work)
-  for (;;) {
-    const held = await claim(name)
-    try {
-      warnIfPartitioned(name)
-      return await held.run(() => runWork(held, work))
-    } catch (error) {
-      // Any other error than the loss of the name is the work's own.
-      if (!isCancellationError(error, held.signal.reason)) throw error
-    } finally {
-      await held.release()
+  const { replicas } = readOptions('singleton', options, SINGLETON_OPTIONS)
+  const unwatch = replicas === undefined ? undefined : watchReplicas(memberDiscovery(), name, replicas)
+  try {
+    for (;;) {
+      const held = await awaitName(name, replicas)
+      try {
+        return await held.run(() => runWork(held, work))
+      } catch (error) {
+        // Any other error than the loss of the name is the work's own.
+        if (!isCancellationError(error, held.signal.reason)) throw error
+      } finally {
+        await held.release()
+      }
     }
+  } finally {
+    unwatch?.()
   }
 }
 
-function warnIfPartitioned(name: string): void {
-  const discovery = memberDiscovery()
-  if (!discovery.state.provisional) return
-  const risk = `the singleton '${name}' begins here while most roots are missing, and may run there too`
-  warnRarely(discovery, 'discovery', `${risk}: to prevent that, declare electors with arbiter: { quorum }`)
+/** A candidate that has got no majority goes to the end of the line. */
+async function awaitName(name: string, replicas: number | undefined): Promise<Claim> {
+  for (;;) {
+    try {
+      return await acquire(name, { replicas })
+    } catch (error) {
+      if (replicas === undefined || !(error instanceof FencedOut)) throw error
+    }
+  }
 }
 
 async function runWork<T>(held: Claim, work: (run: SingletonRun) => T | Promise<T>): Promise<T> {

@@ -8,6 +8,7 @@ import { mergeLeaderClaim, reviewRival } from './election/follow-leader.ts'
 import type { VerifiedRecord } from './registry/fact.ts'
 import { noteHeard, noteLag } from './swim/health.ts'
 import type { Input, TimerName } from './state/input.ts'
+import { expectOneFewer } from './leases/missing-roots.ts'
 import { onClaimHandover, reviewGracePeriod } from './leases/claim-table.ts'
 import { awaitJoin, onJoining, onJoinTimer, onSearched, reviewJoin } from './swim/joining.ts'
 import * as links from './swim/links.ts'
@@ -21,7 +22,7 @@ import * as probes from './swim/probes.ts'
 import { onProbe, onProbeRequest } from './swim/indirect-probes.ts'
 import { onRoll, onRollCall, restoreVotes } from './election/elector-roll.ts'
 import { ownRecord, type CoreState, type Turn } from './state/state.ts'
-import { raiseTermOffset } from './state/term-offset.ts'
+import { passKeptOffset, raiseTermOffset } from './state/term-offset.ts'
 import { onReceived, onSuspicionTimer, reviewSuspicions } from './swim/suspicion.ts'
 import * as sync from './swim/sync.ts'
 import { applyChanges, declareDead, onBanned } from './swim/verdict.ts'
@@ -45,6 +46,8 @@ export function step(state: CoreState, now: number, rng: () => number, input: In
   if (input.type === 'start') {
     if (state.own !== undefined) throw new TypeError('the core has already been started')
     if (input.wallClock !== undefined) state.election.wallClockAhead = input.wallClock - now
+    state.election.keptOffset = input.keptOffset ?? 0
+    state.claims.mayHaveRival = input.mayHaveRival === true
     raiseTermOffset(state.election, (input.votes ?? input.answer)?.offset)
     start(turn, input)
   } else {
@@ -101,7 +104,10 @@ function dispatch(turn: Turn, input: Exclude<Input, { type: 'start' }>): void {
       links.addPeers(turn, input.peers)
       return
     case 'searched':
-      onSearched(turn, input.isConclusive)
+      onSearched(turn)
+      return
+    case 'seedMissing':
+      state.missingSeeds[input.isMissing ? 'add' : 'delete'](input.seed)
       return
     case 'answered':
       links.onAnswered(turn, input.peerId)
@@ -147,7 +153,7 @@ function dispatch(turn: Turn, input: Exclude<Input, { type: 'start' }>): void {
       onBanned(turn, input.peerIds)
       return
     case 'claim':
-      claims.onClaim(turn, input.id, input.name)
+      claims.onClaim(turn, input.id, input.name, input.replicas)
       return
     case 'unclaim':
       claims.onUnclaim(turn, input.ids)
@@ -292,7 +298,8 @@ function onChildExited(turn: Turn, peerId: string): void {
 }
 
 function onRootExited(turn: Turn, { peerId, inc }: Extract<Input, { type: 'rootExited' }>): void {
-  const { exitedRoots, limits } = turn.state
+  const { exitedRoots, limits, registry } = turn.state
+  if (exitedRoots.get(peerId) !== inc && registry.tombstone(peerId)?.state === 'dead') expectOneFewer(turn.state)
   exitedRoots.set(peerId, inc)
   evictOldest(exitedRoots, limits.exited)
   claims.sendLastRenewal(turn, peerId, inc)
@@ -321,6 +328,7 @@ function leave(turn: Turn): void {
 /** Updates derived state once, at the end of a step. */
 function settle(turn: Turn): void {
   reviewJoin(turn)
+  if (turn.state.joined) passKeptOffset(turn.state.election, turn.now)
   reviewRival(turn)
   // Winning or abandoning an election requires another review.
   for (let round = 0; turn.review && round < 4; round++) {

@@ -1,3 +1,4 @@
+import { isGranted } from '../core/leases/claims.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import { infoOf } from '../records/actor-info.ts'
 import { committeeOf, isMember } from '../core/state/electorate.ts'
@@ -181,10 +182,10 @@ function dialOf({ dials }: CoreState, id: string, now: number, refOf: RefOf): Di
 }
 
 function claimsOf({ claims }: CoreState, refOf: RefOf): ClaimSnapshot[] {
-  return [...claims.own.values()].map(({ name, fence, holder }) => ({
-    name,
-    held: fence === undefined ? null : { term: publicTerm(fence), serial: fence.serial },
-    holder: typeof holder === 'string' ? refOf(holder) : null,
+  return [...claims.own.values()].map((claim) => ({
+    name: claim.name,
+    held: isGranted(claim) ? { term: publicTerm(claim.fence!), serial: claim.fence!.serial } : null,
+    holder: typeof claim.holder === 'string' ? refOf(claim.holder) : null,
   }))
 }
 

@@ -28,6 +28,15 @@ export async function keepOffset(path: string, offset: number): Promise<void> {
   if (offset > (await readKeptOffset(path))) await writeLine(path, String(offset))
 }
 
+/** Whether a root of this machine has ever met one of another. */
+export async function readHasMet(path: string): Promise<boolean> {
+  return (await readLine(path)) !== ''
+}
+
+export async function keepHasMet(path: string): Promise<void> {
+  if (!(await readHasMet(path))) await writeLine(path, 'yes')
+}
+
 async function readLine(path: string): Promise<string> {
   try {
     return new TextDecoder().decode(await readPrivateFile(path, MAX_KEPT_VALUE_BYTES)).trim()

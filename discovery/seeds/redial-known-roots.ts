@@ -78,7 +78,8 @@ function redialLastRoot(options: RedialOptions, closing: AbortSignal): () => voi
   }
 }
 
-function presenceIn({ state: { registry } }: RedialOptions['discovery']): (root: KeptRoot) => boolean {
+/** Returns a test of whether a root is in the mesh, perhaps under a new identity. */
+export function presenceIn({ state: { registry } }: RedialOptions['discovery']): (root: KeptRoot) => boolean {
   const taken = new Set([...registry.roots()].flatMap(({ addrs }) => endpointsOf(addrs).slice(0, 1)))
   // A root that restarts with a new identity leaves its old ones in the book.
   return ({ peerId, addrs }) => registry.get(peerId) !== undefined || taken.has(endpointsOf(addrs)[0] ?? '')

@@ -3,8 +3,11 @@ import { describeError } from '../../node/errors/errors.ts'
 import type { Network } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { Discovery } from '../shell/discovery.ts'
+import { areLocal } from '../core/swim/lost-roots.ts'
+import { isSecretRefused } from '../shell/dial-outcome.ts'
 import { isForeignPeer } from '../shell/foreign-peer.ts'
 import { describeSeedFailure, dialEach, identifySeed, isLocal, isNobodyThere } from './dial-seed.ts'
+import { endpointsOf } from './redial-known-roots.ts'
 import { type Resolve, resolveSeed } from './resolve-seed.ts'
 
 export interface SeedWatchOptions {
@@ -30,6 +33,10 @@ export class SeedWatch {
   readonly #log = areaLog('discovery')
   /** The peer id last found at each address. */
   readonly #found = new Map<string, string>()
+  /** How often in a row each address has refused this root's secret. */
+  readonly #strange = new Map<string, number>()
+  /** What the name last resolved to. */
+  #addresses: readonly string[] | undefined
   #rounds = 0
   #hasWarned = false
   #timer: NodeJS.Timeout | undefined
@@ -37,6 +44,19 @@ export class SeedWatch {
   constructor(options: SeedWatchOptions) {
     this.#options = options
     void this.#round()
+  }
+
+  /** Whether the name has resolved, and most of its roots on other machines are in the mesh. */
+  get isPresent(): boolean {
+    if (this.#addresses === undefined) return false
+    const { registry } = this.#options.discovery.state
+    const taken = new Set([...registry.roots()].flatMap(({ addrs }) => endpointsOf(addrs)))
+    const idAt = (address: string): string => this.#found.get(address) ?? ''
+    const absent = this.#addresses.filter((one) => !areLocal([one]) && !taken.has(one) && !registry.hasRoot(idAt(one)))
+    // For a while, a name goes on listing roots that have left.
+    const hasOthers = absent.length < this.#addresses.length
+    const missing = absent.filter((one) => !hasOthers || registry.tombstone(idAt(one))?.state !== 'left')
+    return missing.length === 0 || 2 * missing.length < this.#addresses.length
   }
 
   close(): void {
@@ -47,6 +67,7 @@ export class SeedWatch {
   async #round(): Promise<void> {
     const { state } = this.#options.discovery
     const addresses = await this.#resolve()
+    this.#addresses = addresses ?? this.#addresses
     if (addresses !== undefined) await this.#dialAll(addresses)
     if (this.#closing.signal.aborted) return
     // The first rounds come quickly, because roots that start together may be missing from the name at first.
@@ -62,18 +83,22 @@ export class SeedWatch {
       return await resolveSeed(seed, resolve)
     } catch (error) {
       this.#warnOnce(`${seed} cannot be resolved: ${describeError(error)}`)
-      // A name may list only the roots that are ready, so others may be starting just as this one does.
-      if ((error as NodeJS.ErrnoException).code === 'ENOTFOUND') this.#endSearch(false)
+      if ((error as NodeJS.ErrnoException).code === 'ENOTFOUND') this.#endSearch()
       return undefined
     }
   }
 
   async #dialAll(addresses: readonly string[]): Promise<void> {
-    for (const address of this.#found.keys()) if (!addresses.includes(address)) this.#found.delete(address)
-    const { registry } = this.#options.discovery.state
-    const wanted = addresses.filter((address) => registry.get(this.#found.get(address) ?? '') === undefined)
+    for (const known of [this.#found, this.#strange])
+      for (const address of known.keys()) if (!addresses.includes(address)) known.delete(address)
+    const { network, discovery } = this.#options
+    const { registry } = discovery.state
+    const isSettled = (address: string, peerId = this.#found.get(address)): boolean =>
+      // A load balancer that has led back to this root may choose another next time.
+      registry.get(peerId ?? '') !== undefined && (peerId !== network.peerId || isLocal(address))
+    const wanted = addresses.filter((address) => !isSettled(address))
     const outcomes = await dialEach(wanted, async (address) => await this.#dial(address))
-    if (outcomes.every(Boolean)) this.#endSearch(true)
+    if (outcomes.every(Boolean)) this.#endSearch()
   }
 
   /** Returns whether the address has answered or refused. */
@@ -81,13 +106,17 @@ export class SeedWatch {
     const { network, discovery } = this.#options
     try {
       const peerId = await identifySeed(network, address, discovery.state.profile.dialTimeout, this.#closing.signal)
-      const isSelf = peerId === network.peerId
-      if (!isSelf || isLocal(address)) this.#found.set(address, peerId)
-      if (!isSelf) discovery.hint([{ peerId, addrs: [address], eager: true }])
+      this.#found.set(address, peerId)
+      this.#strange.delete(address)
+      if (peerId !== network.peerId) discovery.hint([{ peerId, addrs: [address], eager: true }])
       return true
     } catch (error) {
       const why = describeSeedFailure(error)
+      const strange = isSecretRefused(error) ? (this.#strange.get(address) ?? 0) + 1 : 0
+      this.#strange.set(address, strange)
       if (isForeignPeer(error)) this.#warnOnce(`cannot join through ${address}: ${why}`)
+      // A root that is exiting fails one handshake too.
+      else if (strange === 2 && !this.#closing.signal.aborted) this.#log.warn(`cannot join through ${address}: ${why}`)
       else this.#log.debug(`no root of the mesh answered at ${address}: ${why}`)
       if (isNobodyThere(error)) return true
       this.unanswered &&= why
@@ -95,10 +124,10 @@ export class SeedWatch {
     }
   }
 
-  #endSearch(isConclusive: boolean): void {
+  #endSearch(): void {
     if (this.unanswered === undefined) return
     this.unanswered = undefined
-    this.#options.discovery.searched(isConclusive)
+    this.#options.discovery.searched()
   }
 
   #warnOnce(message: string): void {

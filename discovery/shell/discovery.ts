@@ -52,6 +52,8 @@ export interface DiscoveryOptions {
   readonly votes?: VoteFile | undefined
   /** The highest term offset that this root's machine has seen. */
   readonly keptOffset?: number | undefined
+  /** Whether the mesh may exist on other machines. The first arbiter then waits out its leases. */
+  readonly mayHaveRival?: boolean | undefined
   /** Called before discovery starts. */
   readonly onCreated?: (discovery: Discovery) => void
   /** Seed roots, which may include this actor. */
@@ -62,6 +64,14 @@ export interface DiscoveryOptions {
   readonly searches?: number | undefined
   /** Whether a root waits only briefly for silent seeds, unless other roots run on its machine. */
   readonly waitsBriefly?: boolean | undefined
+}
+
+/** Work that runs under the claim with this id and name. */
+export interface ClaimedWork {
+  readonly id: number
+  readonly name: string
+  /** Never rejects. */
+  readonly ended: Promise<void>
 }
 
 /** The actors that look-ups find. */
@@ -93,6 +103,8 @@ export interface Discovery {
   /** Recent arbiter changes. */
   readonly arbiterChanges: Ring<LeadershipSnapshot>
   readonly metadata: OwnMetadata
+  /** The bodies of `Claim.run` that have not ended. */
+  readonly claimedWork: Set<ClaimedWork>
   /** The core's clock in milliseconds. Compare the core's times only with this. */
   now(): number
   /** Resolves after the first sync, or when there is no peer to sync with. */
@@ -113,8 +125,10 @@ export interface Discovery {
   report(event: Observation): void
   /** Addresses of roots that may not be known yet. */
   hint(peers: readonly PeerHint[]): void
-  /** Ends a search for seeds, after its hints. It is not conclusive if it may have missed a root. */
-  searched(isConclusive: boolean): void
+  /** Ends a search for seeds, after its hints. */
+  searched(): void
+  /** Says whether a root that this one was told of is missing. @param seed describes it, for warnings */
+  noteSeed(seed: string, isMissing: boolean): void
   /** Starts a sync with a neighbour, unless one is running. */
   pull(peerId: string): void
   /** Publishes new addresses, best first, in this actor's record and in the rendezvous. */
@@ -134,9 +148,11 @@ export interface Discovery {
   /** Reports that another root's process has certainly exited. This ends its leases. */
   rootEnded(peerId: string, inc: number): void
   /** Requests a claim under a new id. The outcome arrives as events. */
-  claim(id: number, name: string): void
+  claim(id: number, name: string, replicas?: number): void
   /** Releases a claim. */
   unclaim(id: number): void
+  /** Releases all claims except those whose work still runs. Their leases run out. */
+  releaseClaims(): void
   /** Announces that this actor has left. */
   leave(): void
   close(): Promise<void>

@@ -34,6 +34,7 @@ export class EventHandlers {
     else if (event.type === 'down') this.#onDown(event)
     else if (event.type === 'electorate') this.#log.error(describeElectorate(event.problem, event.names))
     else if (event.type === 'arbiter') this.#recordLeader(event)
+    else if (event.type === 'grantsInDoubt') this.#log.warn(describeDoubt(event.name, 'this arbiter', event.missing))
     else if (event.type === 'conflict')
       this.#log.error('another process is running with the identity of this actor: stop one of them')
     this.#log.trace(describe(event))
@@ -73,6 +74,12 @@ function describe(event: Event): string {
   if (event.type === 'arbiter')
     return event.token === null ? 'no arbiter' : `arbiter ${event.token.peerId.slice(-8)} in term ${event.token.term}`
   return 'record' in event && event.record !== undefined ? `${event.type} ${event.record.name}` : event.type
+}
+
+/** The warning that a name is held while its arbiter misses roots. */
+export function describeDoubt(name: string, arbiter: string, missing: string): string {
+  const cure = "give singleton the option 'replicas', or declare electors with arbiter: { quorum }"
+  return `'${name}' may have a second holder, because ${arbiter} ${missing}. To prevent that, ${cure}`
 }
 
 /** The log message for an electorate problem. */

@@ -18,7 +18,14 @@ import { declareQuorum, type PersistedVotes } from '../core/state/quorum.ts'
 import { createCore, type CoreState } from '../core/state/state.ts'
 import { clockAfter } from '../core/state/term-offset.ts'
 import { isSecretRefused, outcomeOf } from './dial-outcome.ts'
-import { type Directory, type Discovery, type DiscoveryOptions, makeCurrent, type Observation } from './discovery.ts'
+import {
+  type ClaimedWork,
+  type Directory,
+  type Discovery,
+  type DiscoveryOptions,
+  makeCurrent,
+  type Observation,
+} from './discovery.ts'
 import { followLiveness, onAbsenceTimeout } from './follow-liveness.ts'
 import { FOREIGN_PEER, isForeignPeer } from './foreign-peer.ts'
 import { Inbox, type Refusals } from './inbox.ts'
@@ -69,6 +76,7 @@ class Shell implements Discovery {
   directory: Directory
   readonly metadata: OwnMetadata
   readonly traffic = newTraffic()
+  readonly claimedWork = new Set<ClaimedWork>()
   readonly #options: DiscoveryOptions
   readonly #core: CoreLoop
   readonly #handlers: EventHandlers
@@ -199,6 +207,8 @@ class Shell implements Discovery {
       votes: this.#options.votes?.votes,
       resumed: identity.resumed,
       wallClock: clockAfter(this.#options.keptOffset ?? 0, Date.now()),
+      keptOffset: this.#options.keptOffset,
+      mayHaveRival: this.#options.mayHaveRival,
       answer: answer && readInitialSync(answer, mesh, profile.batch),
     })
     this.#core.feed({ type: 'peers', peers })
@@ -265,8 +275,12 @@ class Shell implements Discovery {
     this.#core.feed({ type: 'peers', peers })
   }
 
-  searched(isConclusive: boolean): void {
-    this.#core.feed({ type: 'searched', isConclusive })
+  searched(): void {
+    this.#core.feed({ type: 'searched' })
+  }
+
+  noteSeed(seed: string, isMissing: boolean): void {
+    if (this.state.missingSeeds.has(seed) !== isMissing) this.#core.feed({ type: 'seedMissing', seed, isMissing })
   }
 
   pull(peerId: string): void {
@@ -321,12 +335,17 @@ class Shell implements Discovery {
     this.#core.feed({ type: 'rootExited', peerId, inc })
   }
 
-  claim(id: number, name: string): void {
-    this.#core.feed({ type: 'claim', id, name })
+  claim(id: number, name: string, replicas?: number): void {
+    this.#core.feed({ type: 'claim', id, name, replicas })
   }
 
   unclaim(id: number): void {
     this.#core.feed({ type: 'unclaim', ids: [id] })
+  }
+
+  releaseClaims(): void {
+    const working = new Set(this.claimedWork.values().map(({ id }) => id))
+    this.#core.feed({ type: 'unclaim', ids: [...this.state.claims.own.keys()].filter((id) => !working.has(id)) })
   }
 
   leave(): void {
@@ -335,8 +354,7 @@ class Shell implements Discovery {
 
   async close(): Promise<void> {
     if (this.#closed) return
-    // Claims are released only now, so that the actor's clean-up still held them.
-    if (this.#core.started) this.#core.feed({ type: 'unclaim' })
+    if (this.#core.started) this.releaseClaims()
     this.#closed = true
     this.life.cancel(this.scope.reason ?? `${this.self.name} has ended`)
     this.#unwatch?.()

@@ -1,7 +1,8 @@
 import { type Access, LedgerKeeper } from '../../discovery/admission/ledger-keeper.ts'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import { AddressBook } from '../../discovery/seeds/address-book.ts'
-import { keepOffset } from '../../discovery/seeds/kept-values.ts'
+import { expectSeeds, hasRemoteLink, otherMachines, seedsOfJoin } from '../../discovery/seeds/expect-seeds.ts'
+import { keepHasMet, keepOffset, readHasMet } from '../../discovery/seeds/kept-values.ts'
 import { redialKnownRoots } from '../../discovery/seeds/redial-known-roots.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
@@ -13,13 +14,47 @@ export function namedMesh(files: MeshFiles): FeatureHooks {
       const { network, self, scope, discovery } = runtime
       const { identity, secrets } = runtime.options
       runtime.atEnd(keepTermOffset(discovery, files.termOffset))
+      runtime.atEnd(keepMeeting(discovery, files.hasMet))
       const onChange = (access: Access): void => runtime.shareAccess(access)
-      const keeper = await LedgerKeeper.start({ network, identity, self, scope, secrets, discovery, files, onChange })
+      const seeds = (runtime.options.join ?? []).map(({ peerId }) => peerId)
+      const keeper = await LedgerKeeper.start({
+        network,
+        identity,
+        self,
+        scope,
+        secrets,
+        discovery,
+        files,
+        seeds,
+        onChange,
+      })
       runtime.atEnd(() => keeper.close())
       const book = await AddressBook.open({ path: files.addresses, discovery, rendezvous: files.rendezvous })
       runtime.atEnd(() => book.close())
       runtime.atEnd(redialKnownRoots({ network, discovery, book }))
     },
+    async afterSync(runtime) {
+      const { discovery, options } = runtime
+      const expected = seedsOfJoin(discovery, options.join ?? [])
+      if (await readHasMet(files.hasMet)) expected.push(otherMachines(discovery, files.rendezvous))
+      runtime.atEnd(expectSeeds(discovery, expected))
+    },
+  }
+}
+
+/** Saves that the mesh has met another machine, whose roots may have no port and so be in no address book. */
+function keepMeeting(discovery: Discovery, path: string): () => Promise<void> {
+  let saved: Promise<void> | undefined
+  const save = (): void => {
+    if (hasRemoteLink(discovery)) saved ??= keepHasMet(path)
+  }
+  save()
+  const unlisten = discovery.onEvent(({ type }) => {
+    if (type === 'linkUp' || type === 'linkDown') save()
+  })
+  return async () => {
+    unlisten()
+    await saved
   }
 }
 

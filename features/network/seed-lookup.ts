@@ -1,3 +1,4 @@
+import { expectSeeds } from '../../discovery/seeds/expect-seeds.ts'
 import { SeedWatch } from '../../discovery/seeds/seed-watch.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
@@ -13,7 +14,13 @@ export function seedLookup(seeds: readonly string[]): FeatureHooks {
         for (const watch of watches.values()) watch.close()
       })
     },
-    afterSync({ discovery }) {
+    afterSync(runtime) {
+      const { discovery } = runtime
+      const expected = [...watches].map(([seed, watch]) => ({
+        what: `the roots at ${seed}`,
+        isPresent: () => watch.isPresent,
+      }))
+      runtime.atEnd(expectSeeds(discovery, expected))
       if (discovery.state.links.size > 0) return
       for (const [seed, { unanswered }] of watches)
         if (unanswered !== undefined)

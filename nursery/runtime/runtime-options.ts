@@ -67,6 +67,8 @@ export interface RuntimeOptions extends ActorSettings {
   readonly searches?: number | undefined
   /** Whether it waits only briefly for silent seeds. */
   readonly waitsBriefly?: boolean | undefined
+  /** Whether its mesh may exist on other machines. */
+  readonly mayHaveRival?: boolean | undefined
   /** The parent of the actor's `join` span; default the caller's trace. */
   readonly trace?: string | undefined
   /** Whether this is the throwaway actor of a warm-up, which is not traced. */

@@ -18,16 +18,19 @@ export function unfinishedIn({ recorder, runningBody }: LiveNursery): string[] {
   return [`the body of a nursery${runningBody === '' ? '' : ` (${runningBody})`}`, ...children]
 }
 
-/** The calls that an actor is still serving. */
-export function unfinishedCalls({ rpc }: ActorRuntime): string[] {
-  return rpc.activeCalls().served.map(({ functionId }) => `a call of ${functionId}`)
+/** The calls that an actor is still serving, and its work under claims. */
+export function unfinishedDuties({ rpc, discovery }: ActorRuntime): string[] {
+  return [
+    ...rpc.activeCalls().served.map(({ functionId }) => `a call of ${functionId}`),
+    ...discovery.claimedWork.values().map(({ name }) => `the work under the claim '${name}'`),
+  ]
 }
 
 /** Everything that is still running in an actor. It asks no child, so it also works just before an exit. */
 export function unfinishedWork(runtime: ActorRuntime): string[] {
   return [
     ...runtime.nurseries().flatMap(unfinishedIn),
-    ...unfinishedCalls(runtime),
+    ...unfinishedDuties(runtime),
     ...namedWaits().map(({ what }) => `code that is ${what}`),
   ]
 }

@@ -1,3 +1,4 @@
+import { missingRoots } from '../../discovery/core/leases/missing-roots.ts'
 import { type ActorRecord, isRoot } from '../../discovery/records/record.ts'
 import { areaLog, SLOW_CODE } from '../../node/actor/log.ts'
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
@@ -52,6 +53,8 @@ export class RootRouter implements Router {
   readonly #toChildren: Outbound
   readonly #deliverInTree: (topic: string, item: Batch | number, publisher?: string) => void
   readonly #runtime: ActorRuntime
+  /** The roots that were missing at the last flush. */
+  #missing: string | undefined
   readonly #rootInterests: InterestFilter
   /** For children that do not have the tree key, such as hosted actors. */
   readonly #childInterests: InterestFilter
@@ -153,6 +156,7 @@ export class RootRouter implements Router {
       announced.then(async () => await this.#flushToRoots(publisher)),
       waitAtMost(TOPIC_CHILD_STALL_MS, this.#toChildren.flush(publisher)),
     ])
+    this.#warnOfMissingRoots()
     const [first, ...others] = missing
     if (first === undefined) return { unconfirmed, unasked: await announced }
     const more = others.length > 0 ? `, nor ${others.length} more` : ''
@@ -232,6 +236,15 @@ export class RootRouter implements Router {
     // Meanwhile a root may have ended its subscription, or have said which topics it awaits.
     const lacking = new Set([...this.#toRoots.behind(publisher), ...this.#waiting.of(publisher)])
     return { missing: [...missing.intersection(lacking)], unconfirmed: silent.length }
+  }
+
+  /** A flush knows nothing of the subscribers among roots that are missing. It says so once for each such time. */
+  #warnOfMissingRoots(): void {
+    const { discovery, self } = this.#runtime
+    const missing = missingRoots(discovery.state, discovery.now())
+    if (missing !== undefined && missing !== this.#missing)
+      warnRarely(this, 'actor', `a flush may have left out subscribers, because ${self.name} ${missing}`)
+    this.#missing = missing
   }
 
   #warnOfSilence(name: string): void {

@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { joinRequestHandler } from '../../discovery/admission/join-requests.ts'
-import { type MeshFiles, openMesh } from '../../discovery/admission/mesh-files.ts'
+import { type MeshFiles, openMesh, takeNewSecret } from '../../discovery/admission/mesh-files.ts'
 import { readKeptSeeds } from '../../discovery/seeds/address-book.ts'
+import { readHasMet } from '../../discovery/seeds/kept-values.ts'
 import { openVoteFile } from '../../discovery/shell/vote-file.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
@@ -80,12 +81,15 @@ async function seedsToAwait(
   { network, features }: RootConfig,
   { hints, places }: MeshSeeds,
   files: MeshFiles | undefined,
-): Promise<Pick<RuntimeOptions, 'join' | 'remembered' | 'searches' | 'waitsBriefly'>> {
+): Promise<Pick<RuntimeOptions, 'join' | 'remembered' | 'searches' | 'waitsBriefly' | 'mayHaveRival'>> {
   const remembered = files === undefined ? [] : await readKeptSeeds(files.addresses, files.ledger)
   const expectsOthers = hints.length + places.length > 0 || (network.listen !== undefined && remembered.length > 0)
   // Multicast DNS cannot show that nobody is there, so its search ends only by the timeout.
   const searches = places.length + (features.mdns === true ? 1 : 0)
-  return { join: hints, remembered, searches, waitsBriefly: !expectsOthers }
+  // No rule can tell from a lone root's dials whether its mesh runs elsewhere, unless it has no tie to another machine.
+  const hasTies = Boolean(network.relays) || hints.length + searches + remembered.length > 0
+  const mayHaveRival = files !== undefined && !takeNewSecret(files) && (hasTies || (await readHasMet(files.hasMet)))
+  return { join: hints, remembered, searches, waitsBriefly: !expectsOthers, mayHaveRival }
 }
 
 /** Reads the secrets and bans of a named mesh from its files, or creates a private mesh. */

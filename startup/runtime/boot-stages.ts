@@ -222,6 +222,7 @@ export async function announceActor(
     remembered: options.remembered,
     searches: options.searches,
     waitsBriefly: options.waitsBriefly,
+    mayHaveRival: options.mayHaveRival,
     onCreated: (created) => {
       for (const hook of hooks) hook.onDiscovery?.(created)
       if (options.isWarmUp !== true) teardown.add(watchElections(created))

@@ -1,3 +1,4 @@
+import { treeHasClaims } from '../../discovery/core/leases/claims.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import { EXIT_HANDLERS_MS, type ExitHandlers } from '../../node/actor/exit-handlers.ts'
 import { warnOfSlowness } from '../../node/actor/log.ts'
@@ -12,7 +13,7 @@ import type { Boot, Calls, LocalActor } from './boot-stages.ts'
 import type { CancelRequests } from '../../nursery/runtime/cancel-requests.ts'
 import { Drain } from '../../nursery/runtime/drain.ts'
 import { holdableWait, STOP_TIMEOUT_MS, type Teardown } from '../../nursery/runtime/teardown.ts'
-import { listWork, unfinishedCalls } from '../../nursery/runtime/unfinished-work.ts'
+import { listWork, unfinishedDuties } from '../../nursery/runtime/unfinished-work.ts'
 import { runningTime } from '../../node/scopes/clock.ts'
 import { heldMs, SHUTDOWN } from '../../node/scopes/holds.ts'
 import { debugHooks } from '../../rpc/debug-hooks.ts'
@@ -134,23 +135,37 @@ async function stopRuntime(
   // A nursery that outlived a timer of an entity has lost its link to this scope. A shielded one has another top.
   for (const nursery of nurseries.keys()) if (nursery.scope.top === scope) nursery.scope.cancel(scope.reason)
   await cancels.audited
-  discovery.leave()
+  // Claims are renewed and released through a member, and an arbiter must hand over a table without them.
+  if (treeHasClaims(discovery.state)) discovery.metadata.leaveAll()
+  else discovery.leave()
   // Shutdown escalation bounds this wait.
   await Promise.all(nurseries.values())
   await debugHooks?.untilResumed()
-  // Calls finish first, because they may use resources that the exit handlers release.
+  // Calls and claimed work finish first, because they may use resources that the exit handlers release.
   const { graceMs = STOP_TIMEOUT_MS } = options
   const releaseMs = Math.min(RELEASE_MS, graceMs / 4)
-  await holdableWait(graceMs - releaseMs, rpc.idle())
-  const cut = unfinishedCalls(runtime)
-  if (cut.length > 0) warnOfSlowness('nursery', `the grace period of ${graceMs} ms is over; cut off: ${listWork(cut)}`)
+  await holdableWait(
+    graceMs - releaseMs,
+    Promise.all([rpc.idle(), ...discovery.claimedWork.values().map(({ ended }) => ended)]),
+  )
+  warnOfCutOff(runtime, graceMs)
   const leftMs = (options.graceMs ?? Infinity) - (runningTime() - heldMs(SHUTDOWN) - begun)
   await exits.run(Math.max(releaseMs, Math.min(EXIT_HANDLERS_MS, leftMs)))
   // Clean-up code may have left new nurseries open. Their children get the usual time.
   for (const late of nurseries.keys()) late.scope.cancel(scope.reason)
   await holdableWait(2 * graceMs, Promise.all(nurseries.values()))
+  discovery.releaseClaims()
+  discovery.leave()
   await runtime.history?.flush()
   // A busy parent needs time to read the last replies. Its shutdown escalation bounds this wait.
   await holdableWait(graceMs, rpc.close(options.graceMs))
   await teardown.run()
+}
+
+function warnOfCutOff(runtime: ActorRuntime, graceMs: number): void {
+  const cut = unfinishedDuties(runtime)
+  if (cut.length === 0) return
+  const cure = '. Its name passes on when its lease has run out: to wait for the work, run it in a nursery'
+  const ofClaims = runtime.discovery.claimedWork.size > 0 ? cure : ''
+  warnOfSlowness('nursery', `the grace period of ${graceMs} ms is over; cut off: ${listWork(cut)}${ofClaims}`)
 }

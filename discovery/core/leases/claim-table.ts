@@ -4,7 +4,9 @@ import { incarnationKey, type Claimant, type Entry, type ClaimTable, type Party 
 import type { Successor } from '../state/election-state.ts'
 import { compareFences, compareTokens, type Fence } from '../state/token.ts'
 import type { Answer, ClaimHandover, Claims, ClaimHolder, ClaimAnswers, ClaimRequest } from '../state/claim-messages.ts'
-import { setTimer, setTimerBy, clearTimer, send, type Turn } from '../state/state.ts'
+import { setTimer, setTimerBy, clearTimer, emit, ownRecord, send, type Turn } from '../state/state.ts'
+import { missingRoots } from './missing-roots.ts'
+import { hasEnoughCallers, noteRelease, noteReplica, tallyFor } from './tally.ts'
 
 /*
  * The arbiter's side of claims. The claim table is soft state, which a new arbiter rebuilds from renewals. It grants no
@@ -86,16 +88,18 @@ export function handleRenewal(turn: Turn, via: string, message: Claims): Reply[]
   const toNotify = new Set([party])
   const listed = new Set(message.wants.map(({ id }) => id))
   const before = [...party.claims.values()]
-  for (const claimant of before) if (!listed.has(claimant.id)) drop(turn, table, claimant, toNotify)
+  for (const claimant of before) if (!listed.has(claimant.id)) release(turn, table, claimant, toNotify)
   for (const want of message.wants) {
     const claimant = party.claims.get(want.id) ?? add(turn, table, party, want)
     if (want.fence !== undefined && claimant.fence === undefined && claimant.over === undefined) {
       restoreClaimHolder(table, claimant, want.fence, toNotify)
     }
+    const entry = entryOf(table, claimant)
+    if (want.replica !== undefined && entry !== undefined) noteReplica(entry, claimant, want.replica, toNotify)
     grantNext(turn, table, claimant.name, toNotify)
   }
   setTimerBy(turn, 'claimTable', party.expiresAt)
-  return [...toNotify].map((one) => answer(table, one, leadership.shortest.name))
+  return answerAll(turn, table, toNotify, leadership.shortest.name)
 }
 
 /** Expires leases, and grants the names that waited for the grace period. */
@@ -108,7 +112,7 @@ export function sweepClaims(turn: Turn): Reply[] {
   for (const party of table.parties.values()) if (now >= party.expiresAt) remove(turn, table, party, toNotify)
   if (now >= table.openAt) for (const name of table.names.keys()) grantNext(turn, table, name, toNotify)
   armNext(turn, table)
-  return [...toNotify].map((party) => answer(table, party, leadership.shortest.name))
+  return answerAll(turn, table, toNotify, leadership.shortest.name)
 }
 
 /** Recalculates a running grace period, after an older root has told its profile. */
@@ -124,7 +128,8 @@ function open(turn: Turn): void {
   const { leadership } = state.election
   if (leadership === undefined) return
   const { token } = leadership
-  const first = token.term === 1 && !state.claims.cautious
+  // Declared electors that have met know from their files whether there was an earlier term.
+  const first = token.term === 1 && (!state.claims.mayHaveRival || (state.quorum?.size ?? 0) > 1)
   const { inherited } = state.claims
   state.claims.inherited = undefined
   const complete = inherited !== undefined && inherited.token.term + 1 === token.term
@@ -234,16 +239,19 @@ function restoreClaimHolder(table: ClaimTable, claimant: Claimant, fence: Fence,
 }
 
 /** Grants a free name to the longest waiting claim. */
-function grantNext({ now }: Turn, table: ClaimTable, name: string, toNotify: Set<Party>): void {
+function grantNext({ state, now }: Turn, table: ClaimTable, name: string, toNotify: Set<Party>): void {
   const entry = table.names.get(keyOf(name))
   if (entry === undefined || entry.holder !== undefined) return
-  const [next] = entry.queue
-  if (next === undefined) {
+  if (entry.queue.length === 0) {
     table.names.delete(keyOf(name))
     return
   }
-  if (now < table.openAt) return
-  entry.queue.shift()
+  // An arbiter that has learnt of a higher offset is about to be elected again, and then has higher tokens.
+  if (now < table.openAt || state.election.offset > table.offset) return
+  const mayStand = entry.queue[0]!.replica === undefined || hasEnoughCallers(entry)
+  const next = entry.queue.find(({ replica }) => mayStand || replica === undefined)
+  if (next === undefined) return
+  dequeue(entry, next)
   table.serial++
   next.fence = { ...table.token, serial: table.serial, offset: table.offset }
   entry.holder = next
@@ -255,6 +263,13 @@ function lose(table: ClaimTable, claimant: Claimant): void {
   vacate(table, claimant)
   claimant.over = 'lost'
   claimant.fence = undefined
+}
+
+/** Drops a claim that its actor no longer lists. */
+function release(turn: Turn, table: ClaimTable, claimant: Claimant, toNotify: Set<Party>): void {
+  const entry = entryOf(table, claimant)
+  if (entry !== undefined) noteRelease(entry, claimant, toNotify)
+  drop(turn, table, claimant, toNotify)
 }
 
 function drop(turn: Turn, table: ClaimTable, claimant: Claimant, toNotify: Set<Party>): void {
@@ -283,7 +298,29 @@ function dequeue({ queue }: Entry, claimant: Claimant): void {
   if (at !== -1) queue.splice(at, 1)
 }
 
-function answer(table: ClaimTable, party: Party, profile: ProfileName): Reply {
+/** Undefined for a claim that was lost or refused. */
+function entryOf(table: ClaimTable, { name, over }: Claimant): Entry | undefined {
+  return over === undefined ? table.names.get(keyOf(name)) : undefined
+}
+
+function answerAll(turn: Turn, table: ClaimTable, parties: ReadonlySet<Party>, profile: ProfileName): Reply[] {
+  // With declared electors, no other side grants anything.
+  const missing = (turn.state.quorum === undefined ? missingRoots(turn.state, turn.now) : undefined) ?? null
+  if (missing === null) table.hasWarned = false
+  else for (const party of parties) warnOfGrant(turn, table, party, missing)
+  // An inherited holder has sent no renewal yet that could be answered.
+  return [...parties].filter(({ round }) => round >= 0).map((party) => answer(table, party, profile, missing))
+}
+
+/** Holders warn too, but they may be on other machines or of older releases. */
+function warnOfGrant(turn: Turn, table: ClaimTable, { actor, claims }: Party, missing: string): void {
+  const held = claims.values().find(({ fence, replica }) => fence !== undefined && replica === undefined)
+  if (held === undefined || table.hasWarned === true || actor === ownRecord(turn.state).peerId) return
+  table.hasWarned = true
+  emit(turn, { type: 'grantsInDoubt', name: held.name, missing })
+}
+
+function answer(table: ClaimTable, party: Party, profile: ProfileName, missing: string | null): Reply {
   const answers = [...party.claims.values()].map((claimant): Answer => {
     const { id, fence, over } = claimant
     const holder = table.names.get(keyOf(claimant.name))?.holder?.party.actor ?? null
@@ -291,8 +328,13 @@ function answer(table: ClaimTable, party: Party, profile: ProfileName): Reply {
     if (over !== undefined) return { id, outcome: 'full', limit: over }
     return fence === undefined ? { id, outcome: 'waits', holder } : { id, outcome: 'held', fence }
   })
+  const tallies = [...party.claims.values()].flatMap((claimant) => {
+    const entry = claimant.replica && entryOf(table, claimant)
+    return entry === undefined ? [] : [tallyFor(entry, claimant)]
+  })
   const { via, actor, life, round } = party
-  return { via, message: { type: 'granted', actor, life, round, arbiter: table.token, answers, profile } }
+  const message = { type: 'granted', actor, life, round, arbiter: table.token, answers, profile, missing } as const
+  return { via, message: tallies.length === 0 ? message : { ...message, tallies } }
 }
 
 /**

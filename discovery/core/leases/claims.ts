@@ -2,10 +2,11 @@ import { evictOldest } from '../../../node/async/bounded.ts'
 import { shorterProfile } from '../../records/profile.ts'
 import { profileNamed, shortestProfileWith } from '../state/peer-profiles.ts'
 import { setTimer, clearTimer, emit, ownRecord, send, type CoreState, type Turn } from '../state/state.ts'
-import { incarnationKey, type ClaimState, type OwnClaim } from '../state/claim-state.ts'
+import { incarnationKey, type OwnClaim } from '../state/claim-state.ts'
 import type { ClaimLoss } from '../state/effect.ts'
 import { sweepClaims, reviewClaimTable, handleRenewal, type Reply } from './claim-table.ts'
-import type { Answer, Claims, ClaimAnswers } from '../state/claim-messages.ts'
+import { applyTally, askAgain, newReplica, stand } from './replicas.ts'
+import type { Answer, Claims, ClaimAnswers, ClaimRequest } from '../state/claim-messages.ts'
 
 /*
  * The claimant's side of claims. At every change and periodically, an actor sends the arbiter a renewal that lists all
@@ -19,16 +20,17 @@ import type { Answer, Claims, ClaimAnswers } from '../state/claim-messages.ts'
 /** The round of a renewal that is sent for an exited actor. It overrides those still in flight. */
 const LAST_ROUND = Number.MAX_SAFE_INTEGER
 
-export function onClaim(turn: Turn, id: number, name: string): void {
-  turn.state.claims.own.set(id, { id, name, since: turn.now, fence: undefined, holder: undefined })
+export function onClaim(turn: Turn, id: number, name: string, replicas: number | undefined): void {
+  const replica = replicas === undefined ? undefined : newReplica(turn, name, replicas)
+  turn.state.claims.own.set(id, { id, name, since: turn.now, fence: undefined, holder: undefined, replica })
   sendRenewal(turn)
 }
 
-/** Releases held or waiting claims; all of them if `ids` is undefined. */
-export function onUnclaim(turn: Turn, ids: readonly number[] | undefined): void {
+/** Releases held or waiting claims. */
+export function onUnclaim(turn: Turn, ids: readonly number[]): void {
   const { own } = turn.state.claims
   let fewer = false
-  for (const id of ids ?? [...own.keys()]) {
+  for (const id of ids) {
     const claim = own.get(id)
     if (claim === undefined) continue
     lose(turn, claim, 'released', null)
@@ -39,9 +41,8 @@ export function onUnclaim(turn: Turn, ids: readonly number[] | undefined): void 
 
 /** Drops held claims if their lease has expired. Runs before every input, so a process pause cannot be missed. */
 export function checkClaims(turn: Turn): void {
-  const { claims } = turn.state
-  if (claims.own.size === 0 || turn.now < claimsUntil(turn.state)) return
-  for (const claim of claims.own.values()) if (claim.fence !== undefined) lose(turn, claim, 'lease', null)
+  for (const claim of turn.state.claims.own.values())
+    if (turn.now >= expiryOf(turn.state, claim)) lose(turn, claim, 'lease', null)
 }
 
 /** When the lease of this actor's claims expires. */
@@ -51,7 +52,25 @@ export function claimsUntil({ claims, profile }: CoreState): number {
 
 /** Whether this actor holds a claim at this moment. */
 export function holds(state: CoreState, id: number, now: number): boolean {
-  return state.claims.own.get(id)?.fence !== undefined && now < claimsUntil(state)
+  const claim = state.claims.own.get(id)
+  return claim !== undefined && isGranted(claim) && now < expiryOf(state, claim)
+}
+
+/** Whether the arbiter has granted a claim and, with `replicas`, a majority has voted for it. */
+export function isGranted({ fence, replica }: OwnClaim): boolean {
+  return fence !== undefined && replica?.isBacked !== false
+}
+
+/** Infinity while it waits for the arbiter. */
+function expiryOf(state: CoreState, { fence, replica }: OwnClaim): number {
+  return fence === undefined ? Infinity : Math.min(claimsUntil(state), replica?.until ?? Infinity)
+}
+
+/** Whether this actor has a claim, or has a living descendant that has had one. */
+export function treeHasClaims(state: CoreState): boolean {
+  const { claims, registry } = state
+  const { root } = ownRecord(state)
+  return claims.own.size > 0 || claims.routes.values().some(({ actor }) => registry.get(actor)?.root === root)
 }
 
 /** Sends a renewal if one is due. */
@@ -110,9 +129,15 @@ export function onClaimAnswers(turn: Turn, message: ClaimAnswers): void {
   claims.ackedAt = sentAt
   claims.ackedBy = message.arbiter
   claims.agreed = agreed
+  if ((claims.missing ?? null) !== (message.missing ?? null)) emit(turn, { type: 'arbiterMisses' })
+  claims.missing = message.missing
   for (const answer of message.answers) {
     const claim = claims.own.get(answer.id)
-    if (claim !== undefined) applyAnswer(turn, claim, answer)
+    if (claim === undefined) continue
+    applyAnswer(turn, claim, answer)
+    if (claim.replica === undefined || !claims.own.has(claim.id)) continue
+    claim.replica.tally = message.tallies?.find(({ id }) => id === claim.id) ?? null
+    if (claim.replica.tally !== null) applyTally(turn, claim, claim.replica, claim.replica.tally)
   }
   if (claims.own.size > 0) armRenewal(turn)
 }
@@ -149,16 +174,20 @@ function sendRenewal(turn: Turn): void {
   claims.round++
   claims.sentAt.set(claims.round, now)
   claims.sentAt.delete(claims.round - limits.claimRounds)
-  const wants = [...claims.own.values()].map(({ id, name, fence, since }) => ({
-    id,
-    name,
-    fence,
-    waited: Math.round(Math.min(now - since, limits.age)),
-  }))
+  claims.isRenewalDue = false
+  for (const { replica, fence } of claims.own.values())
+    if (replica !== undefined && fence !== undefined) askAgain(turn, replica, fence)
+  const wants = [...claims.own.values()].map((claim) => requestOf(turn, claim))
   if (claims.own.size === 0) clearTimer(turn, 'claims')
   else armRenewal(turn)
   const { life, round } = claims
   forward(turn, peerId, { type: 'claims', actor: peerId, life, round, wants, profile: state.profile.name }, true)
+}
+
+function requestOf({ state, now }: Turn, { id, name, fence, since, replica }: OwnClaim): ClaimRequest {
+  const request = { id, name, fence, waited: Math.round(Math.min(now - since, state.limits.age)) }
+  if (replica === undefined) return request
+  return { ...request, replica: { replicas: replica.replicas, asks: replica.asks, backs: replica.voter.backs } }
 }
 
 /** @param ahead whether this actor is the claimant or its ancestor, rather than a root mistaken for the arbiter */
@@ -218,7 +247,8 @@ function applyAnswer(turn: Turn, claim: OwnClaim, answer: Answer): void {
       if (claim.fence !== undefined) return
       // An older arbiter knows no offset.
       claim.fence = { ...answer.fence, offset: answer.fence.offset ?? turn.state.election.offset }
-      emit(turn, { type: 'claimed', id, name, fence: claim.fence })
+      if (claim.replica === undefined) emit(turn, { type: 'claimed', id, name, fence: claim.fence })
+      else stand(turn, claim.replica)
       return
     case 'waits':
       if (claim.holder === answer.holder) return
@@ -234,7 +264,8 @@ function applyAnswer(turn: Turn, claim: OwnClaim, answer: Answer): void {
   }
 }
 
-function lose(turn: Turn, { id, name }: OwnClaim, why: ClaimLoss, holder: string | null): void {
+function lose(turn: Turn, { id, name, replica }: OwnClaim, why: ClaimLoss, holder: string | null): void {
+  if (replica !== undefined) replica.voter.calledAt = turn.now
   turn.state.claims.own.delete(id)
   emit(turn, { type: 'claimLost', id, name, why, holder })
 }
@@ -242,17 +273,13 @@ function lose(turn: Turn, { id, name }: OwnClaim, why: ClaimLoss, holder: string
 /** Sets the timer for the next renewal or the lease's expiry, whichever is first. */
 function armRenewal(turn: Turn): void {
   const { state } = turn
-  const until = anyHeld(state.claims) ? claimsUntil(state) : Infinity
+  const until = Math.min(...state.claims.own.values().map((claim) => expiryOf(state, claim)))
   setTimer(turn, 'claims', Math.max(turn.now, Math.min(renewalDue(state), until)))
 }
 
 function renewalDue({ claims, profile }: CoreState): number {
+  if (claims.isRenewalDue) return -Infinity
   return (claims.sentAt.get(claims.round) ?? -Infinity) + (claims.agreed ?? profile).claimRenew
-}
-
-function anyHeld({ own }: ClaimState): boolean {
-  for (const { fence } of own.values()) if (fence !== undefined) return true
-  return false
 }
 
 /** The links needed for claims: from the arbiter to roots with claims, and from those roots to the arbiter. */

@@ -67,6 +67,10 @@ export const coreLimits = {
   claims: 10_000,
   /** Claims that wait for one name. */
   claimLine: 1_000,
+  /** The `replicas` of a singleton. */
+  replicas: 100,
+  /** Characters in which an arbiter says which roots it misses. */
+  missingText: 256,
   /** Return routes kept for forwarded claims. */
   claimRoutes: 10_000,
   /** Grants handed to a successor. With more, the successor starts with a grace period instead. */

@@ -11,6 +11,43 @@ export interface ClaimRequest {
   readonly fence: Fence | undefined
   /** Milliseconds waited so far. Durations are sent because clocks are not synchronised. */
   readonly waited: number
+  /** Only with `replicas`. Releases up to 0.7.0 drop it. */
+  readonly replica?: ReplicaRequest | undefined
+}
+
+/** A holder's request for votes. */
+export interface VoteRequest {
+  readonly fence: Fence
+  /** When it was made, on the holder's clock. */
+  readonly at: number
+  /** The holder's, which sets the length of the promise. */
+  readonly profile: ProfileName
+}
+
+/** What a caller with `replicas` adds to its claim. See `leases/replicas.ts`. */
+export interface ReplicaRequest {
+  readonly replicas: number
+  /** Its own request, once it was granted the name. */
+  readonly asks?: VoteRequest | undefined
+  /** The last request that it has voted for. */
+  readonly backs?: VoteRequest | undefined
+}
+
+/** The arbiter's count for a claim with `replicas`. */
+export interface Tally {
+  readonly id: number
+  /** The highest number that a caller has given. */
+  readonly replicas: number
+  /** The actors that claim the name with `replicas`. */
+  readonly callers: number
+  /** The holder's latest request. */
+  readonly asks?: VoteRequest | undefined
+  /** A majority has voted for the holder's request of this time, or for a later one. */
+  readonly backedAt?: number | undefined
+  /** The last holder that has released the name. */
+  readonly released?: Fence | undefined
+  /** A caller with another number than this one's, or with none. */
+  readonly differs?: { readonly actor: string; readonly replicas?: number | undefined } | undefined
 }
 
 /**
@@ -51,6 +88,10 @@ export interface ClaimAnswers {
   readonly answers: readonly Answer[]
   /** The claimant must not use a longer lease than this profile's. Releases up to 0.2.0 send none. */
   readonly profile?: ProfileName | undefined
+  /** One for each claim with `replicas`. Releases up to 0.7.0 send none. */
+  readonly tallies?: readonly Tally[] | undefined
+  /** Which roots the arbiter misses, if they may grant the same names; else null. Releases up to 0.7.0 send none. */
+  readonly missing?: string | null | undefined
 }
 
 /** A granted name. */
@@ -78,7 +119,11 @@ export function encodeClaimHandover({ type, token, grants }: ClaimHandover): unk
 }
 
 export function encodeClaims({ wants, ...rest }: Claims): unknown {
-  return { ...rest, wants: wants.map(({ id, name, fence, waited }) => [id, name, encodeFence(fence), waited]) }
+  return { ...rest, wants: wants.map(encodeWant) }
+}
+
+function encodeWant({ id, name, fence, waited, replica }: ClaimRequest): unknown {
+  return [id, name, encodeFence(fence), waited, ...(replica === undefined ? [] : [replica])]
 }
 
 export function encodeClaimAnswers({ arbiter, answers, ...rest }: ClaimAnswers): unknown {

@@ -1,5 +1,5 @@
 import type { Profile } from '../../records/profile.ts'
-import type { ClaimHandover, ClaimLimit, Claims } from './claim-messages.ts'
+import type { ClaimHandover, ClaimLimit, Claims, ReplicaRequest, Tally, VoteRequest } from './claim-messages.ts'
 import type { Fence, Token } from './token.ts'
 
 /** A name that this actor wants or holds. */
@@ -10,6 +10,34 @@ export interface OwnClaim {
   fence: Fence | undefined
   /** The other actor that holds the name, according to the arbiter. */
   holder: string | null | undefined
+  /** Only with `replicas`. The fence then makes this actor a candidate, which needs votes to hold the name. */
+  readonly replica?: OwnReplica | undefined
+}
+
+/** The state of a claim with `replicas`. See `leases/replicas.ts`. */
+export interface OwnReplica {
+  readonly replicas: number
+  readonly voter: Voter
+  /** Its latest request for votes. */
+  asks: VoteRequest | undefined
+  /** When the claim is lost without further votes. */
+  until: number
+  /** Whether a majority has voted for it. */
+  isBacked: boolean
+  /** The arbiter's last count; null if its answer had none. */
+  tally: Tally | null | undefined
+}
+
+/** This actor as a voter on one name. It outlives the claims of that name by the length of a promise. */
+export interface Voter {
+  /** When this actor began to claim the name. */
+  readonly since: number
+  /** When it last had such a claim. */
+  calledAt: number
+  /** The last request that it has voted for. */
+  backs: VoteRequest | undefined
+  /** Until then it votes for no other holder. */
+  boundUntil: number
 }
 
 /** The state of an actor's own claims and of the claims that it forwards. */
@@ -27,6 +55,12 @@ export class ClaimState {
   ackedBy: Token | undefined
   /** The shorter of this actor's profile and the one in that reply. It sets the lease and the renewal interval. */
   agreed: Profile | undefined
+  /** What that reply said of the roots that its arbiter misses. */
+  missing: string | null | undefined
+  /** By normalised name. */
+  readonly voters = new Map<string, Voter>()
+  /** Whether a request or a vote waits for the next renewal. */
+  isRenewalDue = false
   /** Return routes by actor and incarnation. */
   readonly routes = new Map<string, Route>()
   /** Each actor's latest renewal that is waiting for a link to the arbiter. */
@@ -36,8 +70,8 @@ export class ClaimState {
   table: ClaimTable | undefined
   /** The grants that a leaving arbiter handed over. */
   inherited: ClaimHandover | undefined
-  /** Seeds did not answer, so there may be an arbiter that this actor does not know of. */
-  cautious = false
+  /** Whether a mesh that this root does not know of may hold leases. */
+  mayHaveRival = false
 }
 
 /** The return route to an actor whose renewal was forwarded. */
@@ -57,6 +91,7 @@ export interface Claimant {
   fence: Fence | undefined
   /** Why the claim was lost or refused. */
   over: 'lost' | ClaimLimit | undefined
+  replica?: ReplicaRequest
 }
 
 /** An actor with claims as the arbiter knows it. */
@@ -77,6 +112,8 @@ export interface Entry {
   holder: Claimant | undefined
   /** Longest waiting first. */
   readonly queue: Claimant[]
+  /** The last holder with `replicas` that has released the name. */
+  released?: Fence
 }
 
 /** The arbiter's table of claims. */
@@ -95,6 +132,8 @@ export interface ClaimTable {
   readonly names: Map<string, Entry>
   /** How many claims there are. */
   size: number
+  /** Whether the arbiter has warned of the roots that it misses now. */
+  hasWarned?: boolean
 }
 
 /** A map key for one incarnation of an actor. */

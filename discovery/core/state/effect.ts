@@ -66,6 +66,10 @@ export type Event =
       readonly holder: string | null
     }
   | { readonly type: 'claimRefused'; readonly id: number; readonly limit: ClaimLimit }
+  /** The arbiter of this actor's claims has begun or ceased to miss roots. */
+  | { readonly type: 'arbiterMisses' }
+  /** This arbiter grants a name to another actor while it misses roots. */
+  | { readonly type: 'grantsInDoubt'; readonly name: string; readonly missing: string }
   /** The final messages of a leaving actor are sent, so its streams may be closed. */
   | { readonly type: 'left' }
   /** `by` suspects a root. */

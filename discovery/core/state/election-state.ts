@@ -101,6 +101,8 @@ export class Elector {
 class View {
   /** Roots in the last stable view, minus those that left voluntarily. */
   stable = 0
+  /** Likewise, but also without those that were seen to exit. */
+  expected = 0
   /** When a root was last declared dead. */
   lostAt = -Infinity
   /** The minimum root count in the current and previous time windows. */
@@ -116,6 +118,8 @@ export class Election {
   offset = 0
   /** What the wall clock at the start was ahead of the core's clock, in milliseconds. */
   wallClockAhead: number | undefined
+  /** The highest term offset that this machine had seen at the start. */
+  keptOffset = 0
   /** The highest term accepted from peers before `until`. */
   readonly ceiling = { term: 0, until: -Infinity, pressed: false }
   /** The latest vote (Raft's votedFor). */

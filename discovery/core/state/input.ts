@@ -39,6 +39,8 @@ export type Input =
    * - `votes`: the votes that an earlier process of this elector stored.
    * - `resumed`: an earlier process may have had the same peer id.
    * - `wallClock`: milliseconds since 1970, for the term offset of a new mesh.
+   * - `keptOffset`: the highest term offset that this machine has seen.
+   * - `mayHaveRival`: whether the mesh may exist on other machines, unknown to this root.
    * - `answer`: the parent's registry, which lets a child join at once.
    */
   | {
@@ -50,6 +52,8 @@ export type Input =
       readonly votes?: PersistedVotes | undefined
       readonly resumed?: boolean | undefined
       readonly wallClock?: number
+      readonly keptOffset?: number | undefined
+      readonly mayHaveRival?: boolean | undefined
       readonly answer?: (State & Pick<Message, 'offset'>) | undefined
     }
   /** The result of a `sign` effect. */
@@ -58,8 +62,10 @@ export type Input =
   | { readonly type: 'changed' }
   /** Addresses from the rendezvous, an invitation or the parent. */
   | { readonly type: 'peers'; readonly peers: readonly PeerHint[] }
-  /** A search for seeds has ended. It is not conclusive if it may have missed a root. */
-  | { readonly type: 'searched'; readonly isConclusive: boolean }
+  /** A search for seeds has ended. */
+  | { readonly type: 'searched' }
+  /** A root that this one was told of is missing, or no longer. `seed` describes it. */
+  | { readonly type: 'seedMissing'; readonly seed: string; readonly isMissing: boolean }
   /** A peer that is being dialled has completed the handshake. */
   | { readonly type: 'answered'; readonly peerId: string }
   /** This actor wants a neighbour's registry now. */
@@ -89,9 +95,9 @@ export type Input =
   /** Replaces the set of actors that a debugger has paused. */
   | { readonly type: 'paused'; readonly peerIds: readonly string[] }
   /** This actor wants a name; `id` is new. */
-  | { readonly type: 'claim'; readonly id: number; readonly name: string }
-  /** Releases claims; all of them if `ids` is omitted. */
-  | { readonly type: 'unclaim'; readonly ids?: readonly number[] }
+  | { readonly type: 'claim'; readonly id: number; readonly name: string; readonly replicas?: number | undefined }
+  /** Releases claims. */
+  | { readonly type: 'unclaim'; readonly ids: readonly number[] }
   /** A parsed message; `from` is the authenticated neighbour that sent it or, for gossip, passed it on. */
   | { readonly type: 'message'; readonly from: string; readonly via: 'stream' | 'gossip'; readonly message: Message }
   /** A timer fired. Early, late and stale timers are harmless. */

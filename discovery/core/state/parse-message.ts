@@ -148,7 +148,21 @@ const differs = v.pipe(
 
 const name = v.text(1, coreLimits.claimName)
 const renewal = { actor: peerId, life: count, round: count, profile: v.lenient(v.matching('a profile', isProfileName)) }
-const want = v.tuple({ id: count, name, fence: v.map(v.nullish(fence), (read) => read ?? undefined), waited: age })
+const maybe = <T>(shape: v.Shape<T>): v.Shape<T | undefined> => v.map(v.nullish(shape), (read) => read ?? undefined)
+const fenceObject = v.object({ ...tokenFields, serial: count, offset })
+const voteRequest = maybe(v.object({ fence: fenceObject, at: count, profile: v.matching('a profile', isProfileName) }))
+const replicas = v.integer(1, coreLimits.replicas)
+const replica = maybe(v.object({ replicas, asks: voteRequest, backs: voteRequest }))
+const want = v.tuple({ id: count, name, fence: maybe(fence), waited: age, replica })
+const tally = v.object({
+  id: count,
+  replicas,
+  callers: count,
+  asks: voteRequest,
+  backedAt: maybe(count),
+  released: maybe(fenceObject),
+  differs: maybe(v.object({ actor: peerId, replicas: maybe(replicas) })),
+})
 const grant = v.tuple({ actor: peerId, life: count, id: count, name, fence })
 const answer = v.variant('outcome', [
   v.tuple({ id: count, outcome: v.oneOf('held'), fence }),
@@ -194,6 +208,8 @@ const message = v.variant('type', [
     ...renewal,
     arbiter: token,
     answers: v.list(answer, coreLimits.claimsPerActor),
+    tallies: v.optional(v.list(tally, coreLimits.claimsPerActor)),
+    missing: v.optional(v.nullable(v.text(1, coreLimits.missingText))),
   }),
   v.object({ type: v.oneOf('books'), token, grants: v.list(grant, coreLimits.handedClaims) }),
 ])

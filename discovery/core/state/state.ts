@@ -153,6 +153,8 @@ export class CoreState {
   hasSeeds = false
   /** The searches for further seeds that have not ended. */
   searches = 0
+  /** Describes each root that this one was told of, and cannot find. */
+  readonly missingSeeds = new Set<string>()
   parentAddrs: readonly string[] = []
   /** How often the parent's stream has come up. */
   parentLinks = 0

@@ -4,7 +4,8 @@ import type { Message } from './messages.ts'
 /*
  * Terms start at 1 again when all roots have restarted. So that fencing tokens do not, their terms add an offset: the
  * wall clock in milliseconds at the mesh's first election. An election takes longer than a millisecond, so a later mesh
- * starts above all terms of an earlier one. No later clock counts, and a mesh that an older release began has offset 0.
+ * starts above all terms of an earlier one. A mesh that an older release began has offset 0. A later clock counts only
+ * if its machine has seen a higher offset.
  *
  * The offset travels beside the term, because older releases accept only small jumps of terms. Every actor keeps the
  * highest that it has seen. An arbiter keeps the one that it was elected with, which its voters know and none exceeds.
@@ -24,7 +25,16 @@ export function clockAfter(keptOffset: number, wallClock: number): number {
 
 /** Takes the offset from the clock, if this root knows of no earlier election. */
 export function chooseTermOffset(election: Election, now: number): void {
-  if (election.term > 0 || election.offset > 0 || election.wallClockAhead === undefined) return
+  if (election.term === 0 && election.offset === 0) takeClock(election, now)
+}
+
+/** Lifts a mesh above one that this machine has seen since, as while it was cut off. The arbiter is then elected again. */
+export function passKeptOffset(election: Election, now: number): void {
+  if (election.term > 0 && election.offset < election.keptOffset) takeClock(election, now)
+}
+
+function takeClock(election: Election, now: number): void {
+  if (election.wallClockAhead === undefined) return
   election.offset = Math.min(Math.max(Math.floor(now + election.wallClockAhead), MIN_TERM_OFFSET), MAX_TERM_OFFSET)
 }
 

@@ -29,7 +29,6 @@ export function onJoinTimer(turn: Turn): void {
   const { state, now } = turn
   if (state.joined) return
   if (now >= state.joinBy + (SLOW_SEED_WAITS - 1) * state.profile.joinWait) {
-    state.claims.cautious = true
     joinWithoutMesh(turn)
     return
   }
@@ -40,10 +39,8 @@ export function onJoinTimer(turn: Turn): void {
 }
 
 /** A search for seeds has ended. The seeds that it found have been added. */
-export function onSearched({ state }: Turn, isConclusive: boolean): void {
-  if (state.joined) return
-  state.searches--
-  if (!isConclusive) state.claims.cautious = true
+export function onSearched({ state }: Turn): void {
+  if (!state.joined) state.searches--
 }
 
 /** Notes whether a neighbour is still joining, and syncs with one that has just joined. */
@@ -58,10 +55,9 @@ export function onJoining(turn: Turn, from: string, { joining }: Facts): void {
 
 /** Joins if no seed is open any more, and tells the neighbours how far this root is. */
 export function reviewJoin(turn: Turn): void {
-  const { state, now } = turn
+  const { state } = turn
   if (state.joinBy === Infinity) return
-  // A silent seed may belong to a mesh whose claims are held.
-  if (!state.joined && now >= state.joinBy) state.claims.cautious = true
+  noteSilence(turn)
   const hops = state.joined ? Infinity : hopsToOpenSeed(turn)
   if (!state.joined && hops > MAX_JOINER_HOPS) joinWithoutMesh(turn)
   const joining = state.joined ? undefined : hops
@@ -73,7 +69,13 @@ export function reviewJoin(turn: Turn): void {
   if (state.joined) state.joinBy = Infinity
 }
 
+/** Even on one machine, a silent seed may be a frozen root whose claims are held. */
+function noteSilence({ state, now }: Turn): void {
+  if (!state.joined && now >= state.joinBy) state.claims.mayHaveRival = true
+}
+
 function joinWithoutMesh(turn: Turn): void {
+  noteSilence(turn)
   join(turn, !turn.state.links.values().some(({ joining }) => joining !== undefined))
 }
 

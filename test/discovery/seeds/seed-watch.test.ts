@@ -16,7 +16,7 @@ const failure = (code: string): Error => Object.assign(new Error(code), { code }
  * @param answer the peer id at an IP address, or the error of its dial; undefined for silence
  */
 async function look(ips: readonly string[] | Error, answer: (ip: string) => string | Error | undefined) {
-  const seen = { hinted: [] as string[], asked: [] as string[], isConclusive: undefined as boolean | undefined }
+  const seen = { hinted: [] as string[], asked: [] as string[], isOver: false }
   const watch = new SeedWatch({
     network: {
       peerId: 'self',
@@ -30,8 +30,8 @@ async function look(ips: readonly string[] | Error, answer: (ip: string) => stri
     discovery: {
       state: createCore({ profile: profiles.loopback }),
       hint: (peers) => seen.hinted.push(...peers.map(({ peerId }) => peerId)),
-      searched: (isConclusive) => {
-        seen.isConclusive = isConclusive
+      searched: () => {
+        seen.isOver = true
       },
     },
     seed: '/dns4/mesh.internal/tcp/4001',
@@ -48,7 +48,7 @@ async function look(ips: readonly string[] | Error, answer: (ip: string) => stri
 test('each address of a DNS name may be a separate root, and the root skips itself', async () => {
   const there: Record<string, string> = { '192.0.2.1': 'one', '192.0.2.2': 'two', '192.0.2.3': 'self' }
   const seen = await look([...Object.keys(there), '192.0.2.4'], (ip) => there[ip] ?? failure('ECONNREFUSED'))
-  expect(seen).toMatchObject({ hinted: ['one', 'two'], isConclusive: true })
+  expect(seen).toMatchObject({ hinted: ['one', 'two'], isOver: true })
 })
 
 test('at most MAX_PLACE_ADDRESSES addresses of a name are dialled', async () => {
@@ -60,19 +60,19 @@ test('silent addresses do not hold up one that answers, and keep the search open
   const ips = Array.from({ length: 9 }, (_, i) => `192.0.2.${i}`)
   const seen = await look(ips, (ip) => (ip === ips.at(-1) ? 'last' : undefined))
   await eventually('the last address is dialled', () => seen.hinted.includes('last'))
-  expect(seen.isConclusive).toBeUndefined()
+  expect(seen.isOver).toBe(false)
 })
 
 test('a load balancer that leads back to this root is dialled again', async () => {
   const answers = [new Error('Can not dial self'), new Error('Can not dial self'), 'other']
-  expect(await look(['192.0.2.1'], () => answers.shift())).toMatchObject({ hinted: ['other'], isConclusive: true })
+  expect(await look(['192.0.2.1'], () => answers.shift())).toMatchObject({ hinted: ['other'], isOver: true })
 })
 
 test.each([
-  ['ENOTFOUND', false],
-  ['EAI_AGAIN', undefined],
-])('a name that fails with %s proves nothing', async (code, isConclusive) => {
-  expect((await look(failure(code), () => undefined)).isConclusive).toBe(isConclusive)
+  ['ENOTFOUND', true],
+  ['EAI_AGAIN', false],
+])('whether a name that fails with %s ends the search is %s', async (code, isOver) => {
+  expect((await look(failure(code), () => undefined)).isOver).toBe(isOver)
 })
 
 test('seeds without a peer id are kept apart, and limited to MAX_JOIN_PLACES', () => {

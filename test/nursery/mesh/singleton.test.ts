@@ -127,7 +127,7 @@ describe('singleton', () => {
     await clock.advance(20_000)
     using _partition = cutOff(a)
     await advanceUntil(clock, 'it has run', a.act(nameRunner))
-    expect(lines).toContainEqual(expect.stringMatching(/singleton 'job'.*quorum/))
+    expect(lines).toContainEqual(expect.stringMatching(/'job'.*replicas.*quorum/))
   })
 
   test('warns once while the mesh has no arbiter, and runs when it has one', async () => {

@@ -404,8 +404,8 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a holder believes no longer than its lease',
     file: 'leases/claims.ts',
-    find: 'if (claims.own.size === 0 || turn.now < claimsUntil(turn.state)) return',
-    replace: 'return',
+    find: 'turn.now >= expiryOf(turn.state, claim)',
+    replace: 'false',
     seed: 1,
   },
   {

@@ -323,7 +323,9 @@ describe('a claimant', () => {
     const core = claimant()
     core.give({ type: 'claim', id: 1, name: 'crown' })
     core.give({ type: 'claim', id: 2, name: 'orb' })
-    expect(sent(core.give({ type: 'unclaim' }), 'claims')).toMatchObject([{ message: { round: 3, wants: [] } }])
+    expect(sent(core.give({ type: 'unclaim', ids: [1, 2] }), 'claims')).toMatchObject([
+      { message: { round: 3, wants: [] } },
+    ])
   })
 })
 

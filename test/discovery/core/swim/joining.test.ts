@@ -32,7 +32,7 @@ class Roots {
   }
 
   endSearch(...names: readonly string[]): void {
-    for (const name of names) this.give(name, { type: 'searched', isConclusive: true })
+    for (const name of names) this.give(name, { type: 'searched' })
   }
 
   pass(ms: number): void {
@@ -62,7 +62,7 @@ test('a root elects nobody while it searches, and starts at once when its seeds 
   roots.endSearch('a')
   expect([state.joined, state.arbiter]).toEqual([false, null])
   roots.endSearch('a')
-  expect([state.joined, state.arbiter?.peerId, state.claims.cautious]).toEqual([true, 'a', false])
+  expect([state.joined, state.arbiter?.peerId, state.claims.mayHaveRival]).toEqual([true, 'a', false])
 })
 
 test('a root whose search stays silent starts after joinWait, and waits before it grants claims', () => {
@@ -71,7 +71,7 @@ test('a root whose search stays silent starts after joinWait, and waits before i
   roots.pass(joinWait - 50)
   expect(state.joined).toBe(false)
   roots.pass(50)
-  expect([state.joined, state.claims.cautious]).toEqual([true, true])
+  expect([state.joined, state.claims.mayHaveRival]).toEqual([true, true])
 })
 
 test('a seed that has answered the handshake gets longer than a silent one', () => {
@@ -118,5 +118,5 @@ test('joiners that share a silent seed start together after joinWait', () => {
   roots.link('a', 'b')
   roots.pass(joinWait)
   expect(roots.joined()).toEqual(['a', 'b'])
-  expect(cores.map(({ state }) => state.claims.cautious)).toEqual([true, true])
+  expect(cores.map(({ state }) => state.claims.mayHaveRival)).toEqual([true, true])
 })

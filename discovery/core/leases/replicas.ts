@@ -1,0 +1,79 @@
+import { longerProfile, type Profile } from '../../records/profile.ts'
+import type { Tally, VoteRequest } from '../state/claim-messages.ts'
+import type { OwnClaim, OwnReplica, Voter } from '../state/claim-state.ts'
+import { profileNamed } from '../state/peer-profiles.ts'
+import { emit, type Turn } from '../state/state.ts'
+import { compareFences, type Fence } from '../state/token.ts'
+
+/*
+ * The callers' side of a claim with `replicas`. The arbiter's grant only makes a candidate. The candidate asks all
+ * callers for votes, itself included, and holds the name while more than half of `replicas` have voted for it. Requests
+ * and votes travel with the renewals, and the arbiter counts them (tally.ts).
+ *
+ * A vote is a promise to back no other holder for a while. The holder counts it from its request, and the voter from
+ * that request's arrival, so the promise ends later. A new caller abstains for as long, because it may replace a voter
+ * whose promise still holds. Two holders would thus need two disjoint majorities, all of whom were alive one lease
+ * earlier. That holds whatever the arbiters do.
+ */
+
+/** The length of a promise. It outlasts the holder's lease by enough time for the work to stop. */
+function promiseMs({ claimLease, lease }: Profile): number {
+  return claimLease + lease
+}
+
+/** The state of a new claim with `replicas`. An actor that claims the name again soon stays the voter that it was. */
+export function newReplica({ state, now }: Turn, name: string, replicas: number): OwnReplica {
+  const { voters, own } = state.claims
+  const inUse = new Set(own.values().map(({ replica }) => replica?.voter))
+  for (const [key, voter] of voters)
+    if (!inUse.has(voter) && now >= voter.calledAt + promiseMs(state.profile)) voters.delete(key)
+  const voter = voters.get(name.normalize()) ?? { since: now, calledAt: now, backs: undefined, boundUntil: -Infinity }
+  voters.set(name.normalize(), voter)
+  return { replicas, voter, asks: undefined, until: Infinity, isBacked: false, tally: undefined }
+}
+
+/** Makes the granted caller a candidate. If it gets no majority within a lease, the next caller may try. */
+export function stand({ state, now }: Turn, replica: OwnReplica): void {
+  replica.until = now + state.profile.claimLease
+  state.claims.isRenewalDue = true
+}
+
+/** Asks for votes again. Not with every renewal: two actors that vote for each other would never rest. */
+export function askAgain({ state, now }: Turn, replica: OwnReplica, fence: Fence): void {
+  const { claimRenew } = state.claims.agreed ?? state.profile
+  if (replica.asks !== undefined && now < replica.asks.at + claimRenew / 2) return
+  replica.asks = { fence, at: Math.floor(now), profile: state.profile.name }
+}
+
+/** Votes on the holder's request, and extends this claim's lease if a majority has voted for it. */
+export function applyTally(turn: Turn, claim: OwnClaim, replica: OwnReplica, tally: Tally): void {
+  const { asks, backedAt, released } = tally
+  const { voter } = replica
+  if (released !== undefined && isSame(released, voter.backs?.fence)) voter.boundUntil = -Infinity
+  if (asks === undefined) return
+  vote(turn, voter, asks)
+  if (backedAt === undefined || !isSame(asks.fence, claim.fence)) return
+  const until = backedAt + turn.state.profile.claimLease
+  if (turn.now >= until) return
+  replica.until = replica.isBacked ? Math.max(replica.until, until) : until
+  if (!replica.isBacked) emit(turn, { type: 'claimed', id: claim.id, name: claim.name, fence: asks.fence })
+  replica.isBacked = true
+}
+
+function vote({ state, now }: Turn, voter: Voter, request: VoteRequest): void {
+  const holders = profileNamed(state, request.profile)
+  if (now < voter.since + promiseMs(longerProfile(state.profile, holders))) return
+  const { backs } = voter
+  const order = backs === undefined ? 1 : compareFences(request.fence, backs.fence)
+  // Any two majorities share a voter, so tokens rise.
+  if (order < 0) return
+  if (order > 0 && now < voter.boundUntil) return
+  if (order === 0 && request.at <= backs!.at) return
+  voter.backs = request
+  voter.boundUntil = now + promiseMs(holders)
+  state.claims.isRenewalDue = true
+}
+
+function isSame(a: Fence, b: Fence | undefined): boolean {
+  return b !== undefined && compareFences(a, b) === 0
+}
