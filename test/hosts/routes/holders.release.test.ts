@@ -1,0 +1,6 @@
+// Alone: each seed runs up to six hosts, and measures handovers.
+import { fixedSeeds } from '../../support/seeds.ts'
+import { testSeeds } from './support/holders/test-seeds.ts'
+
+// Three consecutive seeds have all modes.
+testSeeds(fixedSeeds(3, 9))
