@@ -7,6 +7,7 @@ import { openTestMeshes } from '../node/scopes/per-actor.ts'
 import { GreenroomError, InvalidArgument, LimitExceeded } from '../node/errors/errors.ts'
 import { addTransport } from '../node/network/transports/direct-transports.ts'
 import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
+import { isCrash } from '../nursery/runtime/crash.ts'
 import { privateMesh } from '../nursery/runtime/runtime-options.ts'
 import { HOSTS_GROUP } from '../nursery/placement/host-choice.ts'
 import { hostingSettings } from '../features/hosting/feature.ts'
@@ -273,8 +274,10 @@ class InProcessMesh implements TestMesh {
 
   async #forget(ended: LiveActor): Promise<void> {
     this.#remove(ended)
-    // Like roots on one machine, the others can see that it is gone.
-    for (const { discovery } of this.#members()) discovery.rootEnded(ended.id, ended.runtime.discovery.inc)
+    const { scope, discovery: own } = ended.runtime
+    // Like roots on one machine, the others can see that it is gone. After `leave()`, work may be running on.
+    const isGone = own.claimedWork.size === 0 || isCrash(scope.reason!)
+    if (isGone) for (const { discovery } of this.#members()) discovery.rootEnded(ended.id, own.inc)
     await this.#untilAllKnow(`that '${ended.name}' is gone`, (known) => known(ended.id) === undefined)
   }
 

@@ -12,8 +12,9 @@ export interface ExpectedSeed {
   isPresent(): boolean
 }
 
-/** Checks the seeds now and with every renewal of claims. Returns a stop function. */
+/** Checks the seeds now, with every renewal of claims, and when a missing one may have come. Returns a stop function. */
 export function expectSeeds(discovery: Discovery, seeds: readonly ExpectedSeed[]): () => void {
+  if (seeds.length === 0) return () => {}
   const { claimRenew, claimLease, tombstoneTtl } = discovery.state.profile
   const seenAt = new Map(seeds.map((seed) => [seed, discovery.now() - claimLease]))
   const check = (): void => {
@@ -26,8 +27,14 @@ export function expectSeeds(discovery: Discovery, seeds: readonly ExpectedSeed[]
     }
   }
   check()
-  const timer = seeds.length === 0 ? undefined : startMeshInterval(claimRenew, check)
-  return () => stopTimer(timer)
+  const timer = startMeshInterval(claimRenew, check)
+  const unlisten = discovery.onEvent((event) => {
+    if (event.type === 'up' && event.record.parent === undefined && discovery.state.missingSeeds.size > 0) check()
+  })
+  return () => {
+    stopTimer(timer)
+    unlisten()
+  }
 }
 
 /** The seeds on other machines whose peer ids are known. */

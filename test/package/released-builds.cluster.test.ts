@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { expect, test } from 'vitest'
+import { assert, expect, test } from 'vitest'
 import type { DoctorReport } from '../../cli/commands/doctor.ts'
 import { claim, discovery, failAfter, readVitals, run, topic, waitForActor } from '../../index.ts'
 import packageJson from '../../package.json' with { type: 'json' }
@@ -11,7 +11,7 @@ import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { type Program, startProgram } from '../support/program.ts'
-import { ALL_RELEASES, oldestAndNewest, type Release, releasedBuild } from '../support/released.ts'
+import { ALL_RELEASES, oldestAndNewest, type Release, releasedBuild, releasesBefore } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { ask, count, fail, listen, mixed, nap, publish, take, whoAmI } from './fixtures/released-root.ts'
 
@@ -48,13 +48,14 @@ test.each(oldestAndNewest(ALL_RELEASES))(
           expect(await portal.run(ask, 'new')).toBe('new')
         }
 
-        // A release cannot lift the deadline of an ended block, but a stream never sends it.
+        // Releases before 0.7.0 cannot lift the deadline of an ended block, but a stream never sends it.
         const { call, stream } = await failAfter(deadline(1_000), async () => {
           const left = { call: old.run(nap), stream: old.run(count, 100_000) }
           await left.stream.next()
           return left
         })
-        await expect(call).rejects.toThrow('upgrade old')
+        const outcome = call.then(String, String)
+        if (releasesBefore('0.7.0').includes(release)) assert.include(await outcome, 'upgrade old')
         expect(await Array.fromAsync(stream)).toHaveLength(99_999)
 
         await old.run(take, 'theirs')
