@@ -32,7 +32,8 @@ export interface RemoteContext<
   result(): Promise<Result>
   /**
    * Runs a function that needs the context, in a scope that is cancelled when the remote function fails or its actor
-   * dies. If the remote function returns, the body goes on. A page has no scopes, so use the body's `signal` there.
+   * dies, or when the body throws. If the remote function returns, the body goes on. A page has no scopes, so use the
+   * body's `signal` there.
    *
    * @returns the body's value
    * @throws the remote function's error, or `ActorDied`, if that came before the body had ended
