@@ -17,6 +17,7 @@ const REPLACED = new Map([
   ['node:stream', shim('absent')],
   ['node:timers/promises', shim('timers')],
   ['node:util', shim('util')],
+  [join(root, 'node/actor/contain-failure.ts'), shim('contain-failure')],
   [join(root, 'node/actor/log.ts'), shim('absent')],
   [join(root, 'node/errors/error-source.ts'), shim('absent')],
   [join(root, 'node/history/history-writer.ts'), shim('absent')],

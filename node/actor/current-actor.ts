@@ -63,7 +63,7 @@ export interface Actor {
   onExit(release: () => unknown): () => void
 }
 
-const actors = new PerActor<Actor>()
+const actors = /* @__PURE__ */ new PerActor<Actor>()
 
 /**
  * Returns the actor that the calling code runs in.

@@ -111,7 +111,7 @@ const byModule = new WeakMap<object, readonly KnownFunction[]>()
 /** The ids that were exposed for several objects. Each actor serves its own instance of those. */
 const idsWithInstances = new Set<string>()
 /** By id, the functions in an actor's `modules`, or those that it has exposed since. Undefined hides another actor's. */
-const ownInstances = new PerActor<Map<string, ExposedFunction | undefined>>()
+const ownInstances = /* @__PURE__ */ new PerActor<Map<string, ExposedFunction | undefined>>()
 /** The functions that any actor has had as its own. */
 const owned = new WeakSet<KnownFunction>()
 
