@@ -55,10 +55,10 @@ export interface MeshFiles {
   readonly addresses: string
   /** The file of the profile that those roots last told. */
   readonly profile: string
-  /** The file of the highest term offset that this machine has seen. */
-  readonly termOffset: string
-  /** The file that exists once the mesh has met another machine. */
-  readonly hasMet: string
+  /** The file of the highest term offset that this machine has seen, and the one to use if that cannot be written. */
+  readonly termOffset: readonly string[]
+  /** Likewise for whether the mesh has met another machine. */
+  readonly hasMet: readonly string[]
   /** Stores the identity of an actor name from one start to the next. */
   keyFor(name: string): KeyStore
   /** Adds to the ledger what other programs of this machine have saved, then saves it and the secret. */
@@ -180,8 +180,8 @@ async function openDurable(
     invitations,
     addresses: paths.addresses,
     profile: join(kept, 'profile'),
-    termOffset: join(kept, 'term-offset'),
-    hasMet: join(kept, 'has-met'),
+    termOffset: [kept, runtime].map((folder) => join(folder, 'term-offset')),
+    hasMet: [kept, runtime].map((folder) => join(folder, 'has-met')),
     keyFor: (name) => {
       const store = keyStore(kept, name)
       const storeInRuntime = async (key: Uint8Array): Promise<Uint8Array> =>
@@ -217,8 +217,8 @@ async function openTransient({ mesh, runtime }: MeshPaths, secret: Uint8Array, r
     invitations: new InvitationIssuer(mesh, () => ledger.newest, runtime),
     addresses: join(runtime, 'addresses.json'),
     profile: join(runtime, 'profile'),
-    termOffset: join(runtime, 'term-offset'),
-    hasMet: join(runtime, 'has-met'),
+    termOffset: [join(runtime, 'term-offset')],
+    hasMet: [join(runtime, 'has-met')],
     keyFor: (name) => keyStore(keys, name),
     save: () => saveInRuntime(runtime, ledger),
     readSecrets: async () => ((await readRuntimeLedger(runtime, mesh)) ?? ledger).secrets,

@@ -70,8 +70,8 @@ export interface Claim extends AsyncDisposable {
   check(): void
   /**
    * Runs a function in a scope that is cancelled when the name is lost, or when the function throws. After a cancel it
-   * waits for the function's calls, streams and nurseries. It cannot wait for other promises that the function has not
-   * awaited, so start concurrent loops in a nursery if their clean-up takes time.
+   * waits for the function's calls, streams, nurseries, shields and programs. It cannot wait for other promises that the
+   * function has not awaited, so put their clean-up into a `shield` if it takes time.
    *
    * An actor that stops keeps the name until the function has ended. If that outlasts its grace period, which is 1 s in
    * a root, it warns and lets the lease run out.

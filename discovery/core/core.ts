@@ -8,7 +8,6 @@ import { mergeLeaderClaim, reviewRival } from './election/follow-leader.ts'
 import type { VerifiedRecord } from './registry/fact.ts'
 import { noteHeard, noteLag } from './swim/health.ts'
 import type { Input, TimerName } from './state/input.ts'
-import { expectOneFewer } from './leases/missing-roots.ts'
 import { onClaimHandover, reviewGracePeriod } from './leases/claim-table.ts'
 import { awaitJoin, onJoining, onJoinTimer, onSearched, reviewJoin } from './swim/joining.ts'
 import * as links from './swim/links.ts'
@@ -298,8 +297,8 @@ function onChildExited(turn: Turn, peerId: string): void {
 }
 
 function onRootExited(turn: Turn, { peerId, inc }: Extract<Input, { type: 'rootExited' }>): void {
-  const { exitedRoots, limits, registry } = turn.state
-  if (exitedRoots.get(peerId) !== inc && registry.tombstone(peerId)?.state === 'dead') expectOneFewer(turn.state)
+  const { exitedRoots, limits } = turn.state
+  turn.state.election.view.missing.delete(peerId)
   exitedRoots.set(peerId, inc)
   evictOldest(exitedRoots, limits.exited)
   claims.sendLastRenewal(turn, peerId, inc)

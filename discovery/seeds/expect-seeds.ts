@@ -47,14 +47,18 @@ export function seedsOfJoin(discovery: Discovery, join: readonly PeerHint[]): Ex
 }
 
 /** Missing until this root has seen one that is not on its machine. */
-export function otherMachines({ state, self }: Discovery, rendezvous: Pick<Rendezvous, 'known'>): ExpectedSeed {
+export function otherMachines(discovery: Discovery, rendezvous: Pick<Rendezvous, 'known'>): ExpectedSeed {
   let hasMet = false
   const isPresent = (): boolean => {
-    const here = new Set([self.id, ...rendezvous.known.map(({ peerId }) => peerId)])
-    hasMet ||= [...state.registry.roots()].some(({ peerId }) => !here.has(peerId))
+    hasMet ||= seesOtherMachine(discovery, rendezvous)
     return hasMet
   }
   return { what: 'all other machines that this one has met', isPresent }
+}
+
+export function seesOtherMachine({ state, self }: Discovery, rendezvous: Pick<Rendezvous, 'known'>): boolean {
+  const here = new Set([self.id, ...rendezvous.known.map(({ peerId }) => peerId)])
+  return [...state.registry.roots()].some(({ peerId }) => !here.has(peerId))
 }
 
 export function hasRemoteLink({ state }: Discovery): boolean {

@@ -15,26 +15,28 @@ export async function readKeptProfile(path: string): Promise<ProfileName | undef
 }
 
 export async function keepProfile(path: string, profile: ProfileName): Promise<void> {
-  if (profile !== (await readKeptProfile(path))) await writeLine(path, profile)
+  if (profile !== (await readKeptProfile(path))) await writeLine([path], profile)
 }
 
 /** The highest term offset that a root of this machine has seen, or 0. */
-export async function readKeptOffset(path: string): Promise<number> {
-  const offset = Number(await readLine(path))
-  return Number.isInteger(offset) && offset <= MAX_TERM_OFFSET ? offset : 0
+export async function readKeptOffset(paths: readonly string[]): Promise<number> {
+  const offsets = (await Promise.all(paths.map(readLine))).map(Number)
+  return Math.max(0, ...offsets.filter((offset) => Number.isInteger(offset) && offset <= MAX_TERM_OFFSET))
 }
 
-export async function keepOffset(path: string, offset: number): Promise<void> {
-  if (offset > (await readKeptOffset(path))) await writeLine(path, String(offset))
+export async function keepOffset(paths: readonly string[], offset: number): Promise<void> {
+  if (offset > (await readKeptOffset(paths))) await writeLine(paths, String(offset))
 }
 
-/** Whether a root of this machine has ever met one of another. */
-export async function readHasMet(path: string): Promise<boolean> {
-  return (await readLine(path)) !== ''
+/** Whether a root of this machine has met one of another, which may still be running. */
+export async function readHasMet(paths: readonly string[]): Promise<boolean> {
+  return (await Promise.all(paths.map(readLine))).includes('yes')
 }
 
-export async function keepHasMet(path: string): Promise<void> {
-  if (!(await readHasMet(path))) await writeLine(path, 'yes')
+export async function keepHasMet(paths: readonly string[], hasMet: boolean): Promise<void> {
+  if (hasMet === (await readHasMet(paths))) return
+  if (hasMet) await writeLine(paths, 'yes')
+  else for (const path of paths) await writeLine([path], 'no')
 }
 
 async function readLine(path: string): Promise<string> {
@@ -46,10 +48,13 @@ async function readLine(path: string): Promise<string> {
   }
 }
 
-async function writeLine(path: string, line: string): Promise<void> {
+/** Writes the first of the files that can be written. */
+async function writeLine([path, ...others]: readonly string[], line: string): Promise<void> {
+  if (path === undefined) return
   try {
     await replacePrivateFile(path, `${line}\n`)
   } catch (error) {
     areaLog('discovery').debug(`${path} could not be saved: ${describeError(error)}`)
+    await writeLine(others, line)
   }
 }

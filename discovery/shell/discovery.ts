@@ -151,8 +151,8 @@ export interface Discovery {
   claim(id: number, name: string, replicas?: number): void
   /** Releases a claim. */
   unclaim(id: number): void
-  /** Releases all claims except those whose work still runs. Their leases run out. */
-  releaseClaims(): void
+  /** Releases all claims except those whose work still runs. Their leases run out. Waits for an arbiter's answer. */
+  releaseClaims(waitMs: number): Promise<void>
   /** Announces that this actor has left. */
   leave(): void
   close(): Promise<void>

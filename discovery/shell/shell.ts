@@ -1,5 +1,6 @@
 import { isRelayed } from '../../node/network/connections/multiaddrs.ts'
 import type { Ring } from '../../node/async/ring.ts'
+import { pollUntil } from '../../node/async/poll-until.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { describeError } from '../../node/errors/errors.ts'
@@ -343,9 +344,13 @@ class Shell implements Discovery {
     this.#core.feed({ type: 'unclaim', ids: [id] })
   }
 
-  releaseClaims(): void {
-    const working = new Set(this.claimedWork.values().map(({ id }) => id))
-    this.#core.feed({ type: 'unclaim', ids: [...this.state.claims.own.keys()].filter((id) => !working.has(id)) })
+  async releaseClaims(waitMs: number): Promise<void> {
+    const { claims, registry, links } = this.state
+    this.#unclaimIdle()
+    // The arbiter may be handing over, and this actor must then tell the next one.
+    const isPending = (): boolean => claims.ackedRound < claims.round && registry.rootCount > 0 && links.size > 0
+    const giveUpAt = performance.now() + waitMs
+    await pollUntil(() => !isPending() || performance.now() >= giveUpAt)
   }
 
   leave(): void {
@@ -354,7 +359,7 @@ class Shell implements Discovery {
 
   async close(): Promise<void> {
     if (this.#closed) return
-    if (this.#core.started) this.releaseClaims()
+    if (this.#core.started) this.#unclaimIdle()
     this.#closed = true
     this.life.cancel(this.scope.reason ?? `${this.self.name} has ended`)
     this.#unwatch?.()
@@ -368,6 +373,11 @@ class Shell implements Discovery {
     this.#unregister()
     await this.#options.rendezvous?.close()
     await this.#options.votes?.close()
+  }
+
+  #unclaimIdle(): void {
+    const working = new Set(this.claimedWork.values().map(({ id }) => id))
+    this.#core.feed({ type: 'unclaim', ids: [...this.state.claims.own.keys()].filter((id) => !working.has(id)) })
   }
 
   /** Announces before reading, so that of two programs that start together at least one sees the other. */

@@ -1,7 +1,13 @@
 import { type Access, LedgerKeeper } from '../../discovery/admission/ledger-keeper.ts'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import { AddressBook } from '../../discovery/seeds/address-book.ts'
-import { expectSeeds, hasRemoteLink, otherMachines, seedsOfJoin } from '../../discovery/seeds/expect-seeds.ts'
+import {
+  expectSeeds,
+  hasRemoteLink,
+  otherMachines,
+  seedsOfJoin,
+  seesOtherMachine,
+} from '../../discovery/seeds/expect-seeds.ts'
 import { keepHasMet, keepOffset, readHasMet } from '../../discovery/seeds/kept-values.ts'
 import { redialKnownRoots } from '../../discovery/seeds/redial-known-roots.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
@@ -14,7 +20,7 @@ export function namedMesh(files: MeshFiles): FeatureHooks {
       const { network, self, scope, discovery } = runtime
       const { identity, secrets } = runtime.options
       runtime.atEnd(keepTermOffset(discovery, files.termOffset))
-      runtime.atEnd(keepMeeting(discovery, files.hasMet))
+      runtime.atEnd(keepMeeting(discovery, files))
       const onChange = (access: Access): void => runtime.shareAccess(access)
       const seeds = (runtime.options.join ?? []).map(({ peerId }) => peerId)
       const keeper = await LedgerKeeper.start({
@@ -42,15 +48,23 @@ export function namedMesh(files: MeshFiles): FeatureHooks {
   }
 }
 
-/** Saves that the mesh has met another machine, whose roots may have no port and so be in no address book. */
-function keepMeeting(discovery: Discovery, path: string): () => Promise<void> {
-  let saved: Promise<void> | undefined
-  const save = (): void => {
-    if (hasRemoteLink(discovery)) saved ??= keepHasMet(path)
+/**
+ * Saves that the mesh has met another machine, whose roots may have no port and so be in no address book. That is
+ * forgotten when all of those have left in order. Returns a stop function.
+ */
+function keepMeeting(discovery: Discovery, { hasMet: paths, rendezvous }: MeshFiles): () => Promise<void> {
+  let hasMet = false
+  let saved = Promise.resolve()
+  const save = (value: boolean): void => {
+    hasMet = value
+    saved = saved.then(async () => await keepHasMet(paths, value))
   }
-  save()
-  const unlisten = discovery.onEvent(({ type }) => {
-    if (type === 'linkUp' || type === 'linkDown') save()
+  const isAlone = (): boolean =>
+    discovery.state.election.view.missing.size === 0 && !seesOtherMachine(discovery, rendezvous)
+  if (hasRemoteLink(discovery)) save(true)
+  const unlisten = discovery.onEvent((event) => {
+    if (event.type === 'linkUp' && !hasMet && hasRemoteLink(discovery)) save(true)
+    if (event.type === 'down' && event.why === 'left' && hasMet && !discovery.state.leaving && isAlone()) save(false)
   })
   return async () => {
     unlisten()
@@ -59,14 +73,14 @@ function keepMeeting(discovery: Discovery, path: string): () => Promise<void> {
 }
 
 /** Saves each higher term offset, so that fencing tokens outlast a clock that is set back. Returns a stop function. */
-function keepTermOffset(discovery: Discovery, path: string): () => Promise<void> {
+function keepTermOffset(discovery: Discovery, paths: readonly string[]): () => Promise<void> {
   let kept = 0
   let saved = Promise.resolve()
   const save = (): void => {
     const { offset } = discovery.state.election
     if (offset <= kept) return
     kept = offset
-    saved = saved.then(async () => await keepOffset(path, offset))
+    saved = saved.then(async () => await keepOffset(paths, offset))
   }
   save()
   const unlisten = discovery.onEvent(save)

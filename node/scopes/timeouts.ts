@@ -4,6 +4,7 @@ import { CancelScope, currentScope } from './cancel-scope.ts'
 import { isCancellationError, noteInterrupted } from './cancellation-errors.ts'
 import { now, startTimer, stopTimer } from './clock.ts'
 import { DeadlineExceeded, InvalidArgument } from '../errors/errors.ts'
+import { trackTask } from './open-tasks.ts'
 import { beginWait, endWait } from './waits.ts'
 import { HoldableTimer } from './holds.ts'
 
@@ -134,13 +135,15 @@ export async function shield<T>(ms: number, body: () => T | Promise<T>): Promise
   const timer = new HoldableTimer(scope, ms, () => {
     unlink = outer.onCancel((reason) => scope.cancel(reason))
   })
-  try {
-    return await scope.run(async () => await body())
-  } finally {
-    stopTimer(timer)
-    unlink?.()
-    scope.end()
-  }
+  return await trackTask(scope, 'a shield', async () => {
+    try {
+      return await scope.run(async () => await body())
+    } finally {
+      stopTimer(timer)
+      unlink?.()
+      scope.end()
+    }
+  })
 }
 
 /**

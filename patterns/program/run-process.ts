@@ -1,3 +1,5 @@
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { trackTask } from '../../node/scopes/open-tasks.ts'
 import { withGivenStreams } from './given-streams.ts'
 import type { ProcessOutput, RunProcessOptions } from './run-process-types.ts'
 
@@ -25,8 +27,9 @@ export async function runProcess(
   args: readonly (string | number)[] = [],
   options: RunProcessOptions = {},
 ): Promise<ProcessOutput> {
-  return await withGivenStreams(options, async () => {
+  const run = async (): Promise<ProcessOutput> => {
     const { Program } = await import('./program.ts')
     return await new Program(command, args, options).run()
-  })
+  }
+  return await trackTask(currentScope(), 'a program of runProcess', async () => await withGivenStreams(options, run))
 }

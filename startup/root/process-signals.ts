@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
-import { isAnyCancellationError, isCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, describeError } from '../../node/errors/errors.ts'
 import { areaLog, warnOfSlowness } from '../../node/actor/log.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -150,20 +150,4 @@ export class ProcessSignals {
 /** Ignores write errors on a closed terminal, so that they do not interrupt clean-up. */
 export function ignoreTerminalErrors(): void {
   for (const stream of [process.stdout, process.stderr]) if (stream.isTTY) stream.on('error', () => {})
-}
-
-/**
- * Ignores unhandled rejections that are cancellation errors, so that cancelling a program does not crash it. Other
- * rejections are left to Node or to the program's own listener.
- *
- * @returns a function that removes the listener
- */
-export function ignoreUnhandledCancellations(): () => void {
-  const onRejection = (reason: unknown): void => {
-    if (isAnyCancellationError(reason) || process.listenerCount('unhandledRejection') > 1) return
-    // Node's default behaviour: the rejection becomes an uncaught exception.
-    throw reason
-  }
-  process.on('unhandledRejection', onRejection)
-  return () => process.off('unhandledRejection', onRejection)
 }

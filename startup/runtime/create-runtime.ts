@@ -1,4 +1,3 @@
-import { treeHasClaims } from '../../discovery/core/leases/claims.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import { EXIT_HANDLERS_MS, type ExitHandlers } from '../../node/actor/exit-handlers.ts'
 import { warnOfSlowness } from '../../node/actor/log.ts'
@@ -12,6 +11,7 @@ import type { ActorRuntime, LiveNursery } from '../../nursery/runtime/actor-runt
 import type { Boot, Calls, LocalActor } from './boot-stages.ts'
 import type { CancelRequests } from '../../nursery/runtime/cancel-requests.ts'
 import { Drain } from '../../nursery/runtime/drain.ts'
+import { msUntilStopDeadline } from '../../nursery/runtime/stop-deadline.ts'
 import { holdableWait, STOP_TIMEOUT_MS, type Teardown } from '../../nursery/runtime/teardown.ts'
 import { listWork, unfinishedDuties } from '../../nursery/runtime/unfinished-work.ts'
 import { runningTime } from '../../node/scopes/clock.ts'
@@ -22,6 +22,8 @@ import { FEATURES } from '../features.ts'
 
 /** Milliseconds of the grace period that are reserved for `onExit` handlers, but at most a quarter of it. */
 const RELEASE_MS = 200
+/** How long a stopping actor waits for an arbiter to confirm that its claims are released. @limit Internal */
+const CONFIRM_RELEASE_MS = 1_000
 
 /** The boot stage that assembles the started parts, and adds the means to start children and to stop. */
 export function createRuntime(
@@ -135,9 +137,7 @@ async function stopRuntime(
   // A nursery that outlived a timer of an entity has lost its link to this scope. A shielded one has another top.
   for (const nursery of nurseries.keys()) if (nursery.scope.top === scope) nursery.scope.cancel(scope.reason)
   await cancels.audited
-  // Claims are renewed and released through a member, and an arbiter must hand over a table without them.
-  if (treeHasClaims(discovery.state)) discovery.metadata.leaveAll()
-  else discovery.leave()
+  discovery.leave()
   // Shutdown escalation bounds this wait.
   await Promise.all(nurseries.values())
   await debugHooks?.untilResumed()
@@ -149,13 +149,12 @@ async function stopRuntime(
     Promise.all([rpc.idle(), ...discovery.claimedWork.values().map(({ ended }) => ended)]),
   )
   warnOfCutOff(runtime, graceMs)
-  const leftMs = (options.graceMs ?? Infinity) - (runningTime() - heldMs(SHUTDOWN) - begun)
-  await exits.run(Math.max(releaseMs, Math.min(EXIT_HANDLERS_MS, leftMs)))
+  const leftMs = (): number => (options.graceMs ?? Infinity) - (runningTime() - heldMs(SHUTDOWN) - begun)
+  await exits.run(Math.max(releaseMs, Math.min(EXIT_HANDLERS_MS, leftMs())))
   // Clean-up code may have left new nurseries open. Their children get the usual time.
   for (const late of nurseries.keys()) late.scope.cancel(scope.reason)
   await holdableWait(2 * graceMs, Promise.all(nurseries.values()))
-  discovery.releaseClaims()
-  discovery.leave()
+  await discovery.releaseClaims(Math.min(CONFIRM_RELEASE_MS, leftMs() / 2, msUntilStopDeadline() / 2))
   await runtime.history?.flush()
   // A busy parent needs time to read the last replies. Its shutdown escalation bounds this wait.
   await holdableWait(graceMs, rpc.close(options.graceMs))

@@ -1,4 +1,4 @@
-import { expectRoot } from '../leases/missing-roots.ts'
+import { noteMissing } from '../leases/missing-roots.ts'
 import type { Change } from '../registry/change.ts'
 import { enqueueLeaderClaim } from '../state/outbox.ts'
 import { ownRecord, type CoreState, type Turn } from '../state/state.ts'
@@ -17,7 +17,7 @@ export function noteRoot(turn: Turn, change: Change): void {
   const { state, now } = turn
   const { view } = state.election
   const visible = state.registry.rootCount
-  expectRoot(turn, change)
+  noteMissing(turn, change)
   if (change.type !== 'down') view.stable = Math.max(view.stable, visible)
   else if (change.why === 'dead') view.lostAt = now
   else view.stable = Math.max(visible, view.stable - 1)

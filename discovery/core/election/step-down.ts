@@ -19,9 +19,11 @@ export function stepDown(turn: Turn): void {
   flush(turn)
 }
 
-/** After stepping down: sends the grants to a successor, and asks it to stand at once. */
+/** After stepping down: sends the grants to the committee, and asks a successor to stand at once. */
 export function handOver(turn: Turn, successor: Successor): void {
-  sendClaimHandover(turn, successor)
+  // The successor may be leaving too, and another member then wins the next term.
+  const members = committeeOf(turn.state).flatMap((seat) => holderOf(turn.state, seat) ?? [])
+  sendClaimHandover(turn, successor.token, new Set([successor.peerId, ...members]))
   send(turn, successor.peerId, { type: 'handover', token: successor.token, ...electorateOfClaims(turn.state) })
 }
 

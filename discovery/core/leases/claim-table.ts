@@ -1,12 +1,11 @@
 import { LONGEST_PROFILE, type Profile, type ProfileName } from '../../records/profile.ts'
 import { longestProfileWithOlder, profileNamed, profileOf } from '../state/peer-profiles.ts'
 import { incarnationKey, type Claimant, type Entry, type ClaimTable, type Party } from '../state/claim-state.ts'
-import type { Successor } from '../state/election-state.ts'
-import { compareFences, compareTokens, type Fence } from '../state/token.ts'
+import { compareFences, compareTokens, type Fence, type Token } from '../state/token.ts'
 import type { Answer, ClaimHandover, Claims, ClaimHolder, ClaimAnswers, ClaimRequest } from '../state/claim-messages.ts'
 import { setTimer, setTimerBy, clearTimer, emit, ownRecord, send, type Turn } from '../state/state.ts'
 import { missingRoots } from './missing-roots.ts'
-import { hasEnoughCallers, noteRelease, noteReplica, tallyFor } from './tally.ts'
+import { hasEnoughCallers, noteReplica, notifyVoters, tallyFor } from './tally.ts'
 
 /*
  * The arbiter's side of claims. The claim table is soft state, which a new arbiter rebuilds from renewals. It grants no
@@ -24,18 +23,20 @@ export interface Reply {
   readonly message: ClaimAnswers
 }
 
-/** Sends the grants to the successor, unless there are too many or the grace period is still running. */
-export function sendClaimHandover(turn: Turn, { peerId, token }: Successor): void {
+/** Sends the grants to possible successors, unless there are too many or the grace period is still running. */
+export function sendClaimHandover(turn: Turn, token: Token, peerIds: ReadonlySet<string>): void {
   const { claims, limits } = turn.state
   const { table } = claims
   if (table === undefined || compareTokens(table.token, token) !== 0 || turn.now < table.openAt) return
   const grants: ClaimHolder[] = []
   for (const { holder } of table.names.values()) {
     if (holder?.fence === undefined) continue
-    const { party, id, name, fence } = holder
-    grants.push({ actor: party.actor, life: party.life, id, name, fence })
+    const { party, id, name, fence, replica } = holder
+    const round = party.round < 0 ? undefined : party.round
+    grants.push({ actor: party.actor, life: party.life, id, name, fence, round, replica })
   }
-  if (grants.length <= limits.handedClaims) send(turn, peerId, { type: 'books', token, grants })
+  if (grants.length > limits.handedClaims) return
+  for (const peerId of peerIds) send(turn, peerId, { type: 'books', token, grants, released: table.released })
 }
 
 /** Stores a leaving arbiter's grants, in case this actor succeeds it. */
@@ -142,6 +143,7 @@ function open(turn: Turn): void {
     serial: 0,
     parties: new Map(),
     names: new Map(),
+    released: inherited?.released ?? [],
     size: 0,
   }
   state.claims.table = table
@@ -161,13 +163,16 @@ function measureGracePeriod(turn: Turn, table: ClaimTable): void {
 }
 
 /** Adds an inherited grant as if it were renewed now, which outlasts the holder's own lease. */
-function inherit(turn: Turn, table: ClaimTable, { actor, life, id, name, fence }: ClaimHolder, longest: Profile): void {
+function inherit(turn: Turn, table: ClaimTable, grant: ClaimHolder, longest: Profile): void {
+  const { actor, life, id, name, fence, round = -1, replica } = grant
   // The holder's root may have left. Its lease is then bounded as in a grace period.
   const profile = profileOf(turn.state, actor) ?? longestProfileWithOlder(turn, longest)
   const party = partyOf(turn, table, actor, { actor, life, profile: profile.name })
   if (party === undefined) return
   const claimant = add(turn, table, party, { id, name, waited: 0 })
   if (claimant.over !== undefined) return
+  party.round = round
+  claimant.replica = replica
   restoreClaimHolder(table, claimant, fence, new Set())
   setTimerBy(turn, 'claimTable', party.expiresAt)
 }
@@ -265,10 +270,14 @@ function lose(table: ClaimTable, claimant: Claimant): void {
   claimant.fence = undefined
 }
 
-/** Drops a claim that its actor no longer lists. */
+/** Drops a claim that its actor no longer lists, and frees its voters. */
 function release(turn: Turn, table: ClaimTable, claimant: Claimant, toNotify: Set<Party>): void {
   const entry = entryOf(table, claimant)
-  if (entry !== undefined) noteRelease(entry, claimant, toNotify)
+  const fence = claimant.replica?.asks?.fence
+  if (entry !== undefined && fence !== undefined) {
+    table.released = [...table.released, fence].slice(-turn.state.limits.releases)
+    notifyVoters(entry, toNotify)
+  }
   drop(turn, table, claimant, toNotify)
 }
 
@@ -308,7 +317,7 @@ function answerAll(turn: Turn, table: ClaimTable, parties: ReadonlySet<Party>, p
   const missing = (turn.state.quorum === undefined ? missingRoots(turn.state, turn.now) : undefined) ?? null
   if (missing === null) table.hasWarned = false
   else for (const party of parties) warnOfGrant(turn, table, party, missing)
-  // An inherited holder has sent no renewal yet that could be answered.
+  // An older arbiter hands over no round, so such a holder cannot be answered before its next renewal.
   return [...parties].filter(({ round }) => round >= 0).map((party) => answer(table, party, profile, missing))
 }
 
@@ -330,7 +339,7 @@ function answer(table: ClaimTable, party: Party, profile: ProfileName, missing: 
   })
   const tallies = [...party.claims.values()].flatMap((claimant) => {
     const entry = claimant.replica && entryOf(table, claimant)
-    return entry === undefined ? [] : [tallyFor(entry, claimant)]
+    return entry === undefined ? [] : [tallyFor(entry, claimant, table.released)]
   })
   const { via, actor, life, round } = party
   const message = { type: 'granted', actor, life, round, arbiter: table.token, answers, profile, missing } as const

@@ -5,7 +5,7 @@ import { setTimer, clearTimer, emit, ownRecord, send, type CoreState, type Turn 
 import { incarnationKey, type OwnClaim } from '../state/claim-state.ts'
 import type { ClaimLoss } from '../state/effect.ts'
 import { sweepClaims, reviewClaimTable, handleRenewal, type Reply } from './claim-table.ts'
-import { applyTally, askAgain, newReplica, stand } from './replicas.ts'
+import { applyTally, freeVoter, newReplica, stand } from './replicas.ts'
 import type { Answer, Claims, ClaimAnswers, ClaimRequest } from '../state/claim-messages.ts'
 
 /*
@@ -28,11 +28,13 @@ export function onClaim(turn: Turn, id: number, name: string, replicas: number |
 
 /** Releases held or waiting claims. */
 export function onUnclaim(turn: Turn, ids: readonly number[]): void {
-  const { own } = turn.state.claims
+  const { own, ending } = turn.state.claims
   let fewer = false
   for (const id of ids) {
+    if (ending.delete(id)) fewer = true
     const claim = own.get(id)
     if (claim === undefined) continue
+    if (claim.replica !== undefined) freeVoter(claim.replica.voter, claim.fence)
     lose(turn, claim, 'released', null)
     fewer = true
   }
@@ -41,8 +43,16 @@ export function onUnclaim(turn: Turn, ids: readonly number[]): void {
 
 /** Drops held claims if their lease has expired. Runs before every input, so a process pause cannot be missed. */
 export function checkClaims(turn: Turn): void {
-  for (const claim of turn.state.claims.own.values())
-    if (turn.now >= expiryOf(turn.state, claim)) lose(turn, claim, 'lease', null)
+  const { state, now } = turn
+  const { own, ending } = state.claims
+  for (const [id, { until }] of ending) if (now >= until) ending.delete(id)
+  for (const claim of own.values()) {
+    if (now < expiryOf(state, claim)) continue
+    // A renewal that left it out would release it. Without its fence, it displaces no later holder.
+    const request = { ...requestOf(turn, claim), fence: undefined, waited: 0 }
+    ending.set(claim.id, { request, until: now + state.profile.lease })
+    lose(turn, claim, 'lease', null)
+  }
 }
 
 /** When the lease of this actor's claims expires. */
@@ -66,13 +76,6 @@ function expiryOf(state: CoreState, { fence, replica }: OwnClaim): number {
   return fence === undefined ? Infinity : Math.min(claimsUntil(state), replica?.until ?? Infinity)
 }
 
-/** Whether this actor has a claim, or has a living descendant that has had one. */
-export function treeHasClaims(state: CoreState): boolean {
-  const { claims, registry } = state
-  const { root } = ownRecord(state)
-  return claims.own.size > 0 || claims.routes.values().some(({ actor }) => registry.get(actor)?.root === root)
-}
-
 /** Sends a renewal if one is due. */
 export function onClaimsTimer(turn: Turn): void {
   if (turn.state.claims.own.size === 0) return
@@ -82,12 +85,13 @@ export function onClaimsTimer(turn: Turn): void {
 
 /** Reviews the claim table, and sends this actor's claims to a new arbiter. */
 export function reviewClaims(turn: Turn, newArbiter: boolean): void {
-  const { own } = turn.state.claims
+  const { own, round, ackedRound } = turn.state.claims
   reviewClaimTable(turn)
   if (!newArbiter) return
   // Their senders will renew with the new arbiter too.
   turn.state.claims.undelivered.clear()
-  if (own.size > 0) sendRenewal(turn)
+  // A release may have gone to an arbiter that had resigned.
+  if (own.size > 0 || ackedRound < round) sendRenewal(turn)
 }
 
 /** Forwards a renewal towards the arbiter, or handles it as the arbiter. */
@@ -99,12 +103,14 @@ export function onClaims(turn: Turn, from: string, message: Claims): void {
     return
   }
   const key = incarnationKey(message.actor, message.life)
+  const before = claims.routes.get(key)
+  // A child that has announced its end has no record any more, but still renews and releases its claims.
+  const isBelow = state.registry.stored(from)?.record.parent !== undefined || (before?.via === from && before.isBelow)
   // Reinsert to keep the map in LRU order.
   claims.routes.delete(key)
-  claims.routes.set(key, { actor: message.actor, life: message.life, via: from })
+  claims.routes.set(key, { actor: message.actor, life: message.life, via: from, isBelow })
   evictOldest(claims.routes, limits.claimRoutes)
-  const fromRoot = state.registry.stored(from)?.record.parent === undefined
-  forward(turn, from, message, !fromRoot)
+  forward(turn, from, message, isBelow)
 }
 
 /** Applies the arbiter's reply, or forwards it to the claimant. */
@@ -127,6 +133,7 @@ export function onClaimAnswers(turn: Turn, message: ClaimAnswers): void {
   // The lease from this reply has already expired.
   if (turn.now >= sentAt + agreed.claimLease) return
   claims.ackedAt = sentAt
+  claims.ackedRound = message.round
   claims.ackedBy = message.arbiter
   claims.agreed = agreed
   if ((claims.missing ?? null) !== (message.missing ?? null)) emit(turn, { type: 'arbiterMisses' })
@@ -176,8 +183,13 @@ function sendRenewal(turn: Turn): void {
   claims.sentAt.delete(claims.round - limits.claimRounds)
   claims.isRenewalDue = false
   for (const { replica, fence } of claims.own.values())
-    if (replica !== undefined && fence !== undefined) askAgain(turn, replica, fence)
-  const wants = [...claims.own.values()].map((claim) => requestOf(turn, claim))
+    if (replica !== undefined && fence !== undefined)
+      replica.asks = { fence, at: Math.floor(now), profile: state.profile.name }
+  const listed = [
+    ...claims.own.values().map((claim) => requestOf(turn, claim)),
+    ...claims.ending.values().map(({ request }) => request),
+  ]
+  const wants = listed.slice(0, limits.claimsPerActor)
   if (claims.own.size === 0) clearTimer(turn, 'claims')
   else armRenewal(turn)
   const { life, round } = claims
@@ -279,7 +291,10 @@ function armRenewal(turn: Turn): void {
 
 function renewalDue({ claims, profile }: CoreState): number {
   if (claims.isRenewalDue) return -Infinity
-  return (claims.sentAt.get(claims.round) ?? -Infinity) + (claims.agreed ?? profile).claimRenew
+  const { claimRenew } = claims.agreed ?? profile
+  // A vote takes three renewals: the holder's, the voter's and the holder's again.
+  const hasReplicas = claims.own.values().some(({ replica }) => replica !== undefined)
+  return (claims.sentAt.get(claims.round) ?? -Infinity) + (hasReplicas ? claimRenew / 2 : claimRenew)
 }
 
 /** The links needed for claims: from the arbiter to roots with claims, and from those roots to the arbiter. */

@@ -1,33 +1,49 @@
+import { evictOldest } from '../../../node/async/bounded.ts'
 import type { Change } from '../registry/change.ts'
 import { ownRecord, type CoreState, type Turn } from '../state/state.ts'
 
 /*
  * A root cannot tell whether the roots that it misses have ended, or have a mesh of their own that grants the same
  * names. It can only say so. Of two sides, one has at most half of the roots, or has never met a root that it was told of.
+ *
+ * A root that comes after a loss does not count at first, or a short job would make a majority of any side. Once it has
+ * stayed for a while, it is taken to replace a lost one.
  */
 
 /** Says which roots this one misses, as in `misses 2 of the 3 roots that it knew`. Undefined if it has no such doubt. */
 export function missingRoots(state: CoreState, now: number): string | undefined {
   const { registry, election, profile, arbiter, missingSeeds } = state
-  const { expected, lostAt } = election.view
-  if (2 * registry.rootCount <= expected && now - lostAt < profile.tombstoneTtl)
-    return `misses ${expected - registry.rootCount} of the ${expected} roots that it knew`
+  const { missing, newcomers, lostAt } = election.view
+  const settled = settledNewcomers(state, now).length
+  const [absent, present] = [missing.size - settled, registry.rootCount - (newcomers.size - settled)]
+  if (absent > 0 && absent >= present && now - lostAt < profile.tombstoneTtl)
+    return `misses ${absent} of the ${absent + present} roots that it knew`
   // A root that has found another arbiter has found a mesh, whatever has become of its other seeds.
   if (missingSeeds.size === 0 || (arbiter !== null && arbiter.peerId !== ownRecord(state).peerId)) return undefined
   return `misses ${[...missingSeeds].join(' and ')}`.slice(0, state.limits.missingText)
 }
 
-/** Counts the roots that should be there. Call it before the time of a death is noted. */
-export function expectRoot({ state, now }: Turn, change: Change): void {
-  const { view } = state.election
-  const visible = state.registry.rootCount
+/** Follows a change to a root. Call it before the time of a death is noted. */
+export function noteMissing({ state, now }: Turn, change: Change): void {
+  const { missing, newcomers, lostAt } = state.election.view
   const { peerId, inc } = change.record
-  if (now - view.lostAt >= state.profile.tombstoneTtl) view.expected = change.type === 'down' ? visible + 1 : visible
-  if (change.type !== 'down') view.expected = Math.max(view.expected, visible)
-  else if (change.why !== 'dead' || state.exitedRoots.get(peerId) === inc) expectOneFewer(state)
+  if (now - lostAt >= state.profile.tombstoneTtl) missing.clear()
+  for (const settled of settledNewcomers(state, now)) {
+    newcomers.delete(settled)
+    evictOldest(missing, Math.max(0, missing.size - 1))
+  }
+  if (change.type === 'up' && !missing.delete(peerId)) newcomers.set(peerId, now)
+  if (
+    change.type === 'down' &&
+    !newcomers.delete(peerId) &&
+    change.why === 'dead' &&
+    state.exitedRoots.get(peerId) !== inc
+  )
+    missing.add(peerId)
+  evictOldest(missing, state.limits.lost)
+  if (missing.size === 0) newcomers.clear()
 }
 
-/** A root has certainly ended. */
-export function expectOneFewer({ election: { view }, registry }: CoreState): void {
-  view.expected = Math.max(registry.rootCount, view.expected - 1)
+function settledNewcomers({ election, profile }: CoreState, now: number): string[] {
+  return [...election.view.newcomers].flatMap(([peerId, since]) => (now - since >= profile.hiddenTtl ? [peerId] : []))
 }

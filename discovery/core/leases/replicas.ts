@@ -3,7 +3,8 @@ import type { Tally, VoteRequest } from '../state/claim-messages.ts'
 import type { OwnClaim, OwnReplica, Voter } from '../state/claim-state.ts'
 import { profileNamed } from '../state/peer-profiles.ts'
 import { emit, type Turn } from '../state/state.ts'
-import { compareFences, type Fence } from '../state/token.ts'
+import { compareFences, type Fence, isSameFence } from '../state/token.ts'
+import { isUrgent } from './tally.ts'
 
 /*
  * The callers' side of a claim with `replicas`. The arbiter's grant only makes a candidate. The candidate asks all
@@ -38,21 +39,18 @@ export function stand({ state, now }: Turn, replica: OwnReplica): void {
   state.claims.isRenewalDue = true
 }
 
-/** Asks for votes again. Not with every renewal: two actors that vote for each other would never rest. */
-export function askAgain({ state, now }: Turn, replica: OwnReplica, fence: Fence): void {
-  const { claimRenew } = state.claims.agreed ?? state.profile
-  if (replica.asks !== undefined && now < replica.asks.at + claimRenew / 2) return
-  replica.asks = { fence, at: Math.floor(now), profile: state.profile.name }
+/** Ends a voter's promise if it was to this holder, which has released the name. */
+export function freeVoter(voter: Voter, released: Fence | undefined): void {
+  if (released !== undefined && isSameFence(released, voter.backs?.fence)) voter.boundUntil = -Infinity
 }
 
 /** Votes on the holder's request, and extends this claim's lease if a majority has voted for it. */
 export function applyTally(turn: Turn, claim: OwnClaim, replica: OwnReplica, tally: Tally): void {
   const { asks, backedAt, released } = tally
-  const { voter } = replica
-  if (released !== undefined && isSame(released, voter.backs?.fence)) voter.boundUntil = -Infinity
+  freeVoter(replica.voter, released)
   if (asks === undefined) return
-  vote(turn, voter, asks)
-  if (backedAt === undefined || !isSame(asks.fence, claim.fence)) return
+  vote(turn, replica.voter, asks)
+  if (backedAt === undefined || !isSameFence(asks.fence, claim.fence)) return
   const until = backedAt + turn.state.profile.claimLease
   if (turn.now >= until) return
   replica.until = replica.isBacked ? Math.max(replica.until, until) : until
@@ -71,9 +69,5 @@ function vote({ state, now }: Turn, voter: Voter, request: VoteRequest): void {
   if (order === 0 && request.at <= backs!.at) return
   voter.backs = request
   voter.boundUntil = now + promiseMs(holders)
-  state.claims.isRenewalDue = true
-}
-
-function isSame(a: Fence, b: Fence | undefined): boolean {
-  return b !== undefined && compareFences(a, b) === 0
+  if (isUrgent(backs, request)) state.claims.isRenewalDue = true
 }

@@ -1,6 +1,7 @@
-import type { ReplicaRequest, Tally } from '../state/claim-messages.ts'
+import { profiles } from '../../records/profile.ts'
+import type { ReplicaRequest, Tally, VoteRequest } from '../state/claim-messages.ts'
 import type { Claimant, Entry, Party } from '../state/claim-state.ts'
-import { compareFences, majority } from '../state/token.ts'
+import { type Fence, isSameFence, majority } from '../state/token.ts'
 
 /* The arbiter's side of claims with `replicas`: it passes the holder's requests on, and counts the votes. See replicas.ts. */
 
@@ -8,15 +9,17 @@ import { compareFences, majority } from '../state/token.ts'
 export function noteReplica(entry: Entry, claimant: Claimant, replica: ReplicaRequest, toNotify: Set<Party>): void {
   const before = claimant.replica
   claimant.replica = replica
-  if (replica.asks?.at !== before?.asks?.at) notifyVoters(entry, toNotify)
-  if (replica.backs?.at !== before?.backs?.at && entry.holder !== undefined) toNotify.add(entry.holder.party)
+  if (isUrgent(before?.asks, replica.asks)) notifyVoters(entry, toNotify)
+  if (isUrgent(before?.backs, replica.backs) && entry.holder !== undefined) toNotify.add(entry.holder.party)
 }
 
-/** Frees the voters of a holder that has released the name or has exited. */
-export function noteRelease(entry: Entry, claimant: Claimant, toNotify: Set<Party>): void {
-  if (claimant.replica?.asks === undefined) return
-  entry.released = claimant.replica.asks.fence
-  notifyVoters(entry, toNotify)
+/**
+ * Whether a request or a vote is passed on at once: it is for a new holder, or the first after a gap. The others wait for
+ * the next renewal, or the messages would grow with the square of the callers.
+ */
+export function isUrgent(before: VoteRequest | undefined, request: VoteRequest | undefined): boolean {
+  if (before === undefined || request === undefined) return request !== undefined
+  return !isSameFence(before.fence, request.fence) || request.at - before.at >= profiles[request.profile].lease
 }
 
 /**
@@ -29,17 +32,17 @@ export function hasEnoughCallers(entry: Entry): boolean {
 }
 
 /** What a caller is told of the others. */
-export function tallyFor(entry: Entry, { id, replica }: Claimant): Tally {
+export function tallyFor(entry: Entry, { id, replica }: Claimant, releases: readonly Fence[]): Tally {
   const { replicas, callers } = countCallers(entry)
   const asks = entry.holder?.replica?.asks
   const votes = new Map<Party, number>()
   for (const { party, replica: { backs } = {} } of claimantsOf(entry))
-    if (asks !== undefined && backs !== undefined && compareFences(backs.fence, asks.fence) === 0)
-      votes.set(party, backs.at)
+    if (backs !== undefined && isSameFence(backs.fence, asks?.fence)) votes.set(party, backs.at)
   const backedAt = [...votes.values()].toSorted((a, b) => b - a)[majority(replicas) - 1]
   const other = claimantsOf(entry).find((one) => one.replica?.replicas !== replica?.replicas)
   const differs = other && { actor: other.party.actor, replicas: other.replica?.replicas }
-  return { id, replicas, callers, asks, backedAt, released: entry.released, differs }
+  const released = releases.find((fence) => isSameFence(fence, replica?.backs?.fence))
+  return { id, replicas, callers, asks, backedAt, released, differs }
 }
 
 /** An actor counts once, however often it claims the name. If callers disagree on `replicas`, the highest applies. */
@@ -49,7 +52,7 @@ function countCallers(entry: Entry): Pick<Tally, 'replicas' | 'callers'> {
   return { replicas, callers: new Set(voters.map(({ party }) => party)).size }
 }
 
-function notifyVoters(entry: Entry, toNotify: Set<Party>): void {
+export function notifyVoters(entry: Entry, toNotify: Set<Party>): void {
   for (const { party, replica } of claimantsOf(entry)) if (replica !== undefined) toNotify.add(party)
 }
 

@@ -69,6 +69,8 @@ export const coreLimits = {
   claimLine: 1_000,
   /** The `replicas` of a singleton. */
   replicas: 100,
+  /** Released holders with `replicas` that an arbiter remembers. The voters of others wait out their promises. */
+  releases: 128,
   /** Characters in which an arbiter says which roots it misses. */
   missingText: 256,
   /** Return routes kept for forwarded claims. */

@@ -44,7 +44,7 @@ export interface Tally {
   readonly asks?: VoteRequest | undefined
   /** A majority has voted for the holder's request of this time, or for a later one. */
   readonly backedAt?: number | undefined
-  /** The last holder that has released the name. */
+  /** The holder that this caller has voted for, if that has released the name. */
   readonly released?: Fence | undefined
   /** A caller with another number than this one's, or with none. */
   readonly differs?: { readonly actor: string; readonly replicas?: number | undefined } | undefined
@@ -101,6 +101,9 @@ export interface ClaimHolder {
   readonly id: number
   readonly name: string
   readonly fence: Fence
+  /** The holder's last renewal, and its part with `replicas`. Releases up to 0.7.0 send neither. */
+  readonly round?: number | undefined
+  readonly replica?: ReplicaRequest | undefined
 }
 
 /** All grants of a leaving arbiter, sent to its successor before `handover`. */
@@ -108,14 +111,20 @@ export interface ClaimHandover {
   readonly type: 'books'
   readonly token: Token
   readonly grants: readonly ClaimHolder[]
+  /** Releases up to 0.7.0 send none. */
+  readonly released?: readonly Fence[] | undefined
 }
 
-export function encodeClaimHandover({ type, token, grants }: ClaimHandover): unknown {
+export function encodeClaimHandover({ token, grants, ...rest }: ClaimHandover): unknown {
   return {
-    type,
+    ...rest,
     token: encodeToken(token),
-    grants: grants.map(({ actor, life, id, name, fence }) => [actor, life, id, name, encodeFence(fence)]),
+    grants: grants.map(encodeGrant),
   }
+}
+
+function encodeGrant({ actor, life, id, name, fence, round, replica }: ClaimHolder): unknown {
+  return [actor, life, id, name, encodeFence(fence), round ?? null, replica ?? null]
 }
 
 export function encodeClaims({ wants, ...rest }: Claims): unknown {

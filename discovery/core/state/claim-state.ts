@@ -1,5 +1,13 @@
 import type { Profile } from '../../records/profile.ts'
-import type { ClaimHandover, ClaimLimit, Claims, ReplicaRequest, Tally, VoteRequest } from './claim-messages.ts'
+import type {
+  ClaimHandover,
+  ClaimLimit,
+  ClaimRequest,
+  Claims,
+  ReplicaRequest,
+  Tally,
+  VoteRequest,
+} from './claim-messages.ts'
 import type { Fence, Token } from './token.ts'
 
 /** A name that this actor wants or holds. */
@@ -47,10 +55,13 @@ export class ClaimState {
   /** The sequence number of the last renewal. */
   round = 0
   readonly own = new Map<number, OwnClaim>()
+  /** Claims whose lease has just run out, and until when renewals still list them, so that their work can stop. */
+  readonly ending = new Map<number, { readonly request: ClaimRequest; readonly until: number }>()
   /** Send time by round. */
   readonly sentAt = new Map<number, number>()
   /** When the latest acknowledged round was sent: a lease counts from here. */
   ackedAt = -Infinity
+  ackedRound = 0
   /** The arbiter that acknowledged it. */
   ackedBy: Token | undefined
   /** The shorter of this actor's profile and the one in that reply. It sets the lease and the renewal interval. */
@@ -79,6 +90,8 @@ interface Route {
   readonly actor: string
   readonly life: number
   readonly via: string
+  /** Whether `via` is a child. */
+  readonly isBelow: boolean
 }
 
 /** One claim as the arbiter knows it. */
@@ -91,7 +104,7 @@ export interface Claimant {
   fence: Fence | undefined
   /** Why the claim was lost or refused. */
   over: 'lost' | ClaimLimit | undefined
-  replica?: ReplicaRequest
+  replica?: ReplicaRequest | undefined
 }
 
 /** An actor with claims as the arbiter knows it. */
@@ -112,8 +125,6 @@ export interface Entry {
   holder: Claimant | undefined
   /** Longest waiting first. */
   readonly queue: Claimant[]
-  /** The last holder with `replicas` that has released the name. */
-  released?: Fence
 }
 
 /** The arbiter's table of claims. */
@@ -130,6 +141,8 @@ export interface ClaimTable {
   serial: number
   readonly parties: Map<string, Party>
   readonly names: Map<string, Entry>
+  /** The latest holders with `replicas` that have released their names, oldest first. */
+  released: readonly Fence[]
   /** How many claims there are. */
   size: number
   /** Whether the arbiter has warned of the roots that it misses now. */

@@ -101,8 +101,10 @@ export class Elector {
 class View {
   /** Roots in the last stable view, minus those that left voluntarily. */
   stable = 0
-  /** Likewise, but also without those that were seen to exit. */
-  expected = 0
+  /** The roots that were declared dead, and were not seen to exit. See `leases/missing-roots.ts`. */
+  readonly missing = new Set<string>()
+  /** When each other root has come since. */
+  readonly newcomers = new Map<string, number>()
   /** When a root was last declared dead. */
   lostAt = -Infinity
   /** The minimum root count in the current and previous time windows. */

@@ -163,7 +163,7 @@ const tally = v.object({
   released: maybe(fenceObject),
   differs: maybe(v.object({ actor: peerId, replicas: maybe(replicas) })),
 })
-const grant = v.tuple({ actor: peerId, life: count, id: count, name, fence })
+const grant = v.tuple({ actor: peerId, life: count, id: count, name, fence, round: maybe(count), replica })
 const answer = v.variant('outcome', [
   v.tuple({ id: count, outcome: v.oneOf('held'), fence }),
   v.tuple({ id: count, outcome: v.oneOf('waits', 'lost'), holder: v.nullable(peerId) }),
@@ -211,5 +211,10 @@ const message = v.variant('type', [
     tallies: v.optional(v.list(tally, coreLimits.claimsPerActor)),
     missing: v.optional(v.nullable(v.text(1, coreLimits.missingText))),
   }),
-  v.object({ type: v.oneOf('books'), token, grants: v.list(grant, coreLimits.handedClaims) }),
+  v.object({
+    type: v.oneOf('books'),
+    token,
+    grants: v.list(grant, coreLimits.handedClaims),
+    released: v.optional(v.list(fenceObject, coreLimits.releases)),
+  }),
 ])

@@ -54,6 +54,10 @@ export function compareFences(a: Fence, b: Fence): number {
   return byOffset || compareTokens(a, b) || a.serial - b.serial
 }
 
+export function isSameFence(a: Fence, b: Fence | undefined): boolean {
+  return b !== undefined && compareFences(a, b) === 0
+}
+
 /** The term of a fence as users see it, which also rises when the mesh restarts. */
 export function publicTerm({ term, offset = 0 }: Fence): number {
   return term + offset

@@ -5,7 +5,7 @@ import { profiles } from '../../../discovery/records/profile.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import type { Program } from '../../support/program.ts'
-import { type Release } from '../../support/released.ts'
+import { type Release, releasesBefore } from '../../support/released.ts'
 import { sideBySide } from '../../support/side-by-side.ts'
 import {
   contend,
@@ -83,8 +83,8 @@ export async function cutOffArbiter(
   )
   const [before, after] = await untilHandover(arbiter, ...voters)
   expect(after.from).toBeGreaterThan(before.until)
-  // In a mesh that this build began, the tokens of earlier releases sort below.
-  expect(after.token > before.token).toBe(ofVoters.release === undefined)
+  // In a mesh that this build began, the tokens of releases before 0.7.0 sort below.
+  expect(after.token > before.token).toBe(!releasesBefore('0.7.0').includes(ofVoters.release!))
 }
 
 /** Defines the tests of leases between this build and a release. */

@@ -8,6 +8,7 @@ import {
   currentActor,
   expose,
   failAfter,
+  findActors,
   getArbiter,
   joinMesh,
   openNursery,
@@ -25,8 +26,8 @@ import { useRuntimeDir } from '../../support/runtime-dir.ts'
 useRuntimeDir()
 expectNothingLeft()
 
-/** Far below the lease of the profile `wan`, which a lost release would cost. */
-const PROMPT_MS = profiles.wan.claimLease / 3
+/** Less than a lost release would cost. */
+const PROMPT_MS = profiles.lan.claimLease - profiles.lan.claimRenew
 const log: string[] = []
 
 async function work(): Promise<void> {
@@ -48,7 +49,7 @@ const jobs = expose(import.meta, { leadInBackground }, 'claim-ends')
 
 async function startArbiter(mesh: TestMesh): Promise<[arbiter: TestActor, other: TestActor]> {
   const roots = await Array.fromAsync(['a', 'b', 'c'], async (name) => await mesh.startActor(name))
-  const { portal } = await roots[0]!.act(getArbiter)
+  const [{ portal }] = await Promise.all([roots[0]!.act(getArbiter), ...roots.map((root) => root.act(getArbiter))])
   return [roots.find(({ id }) => id === portal.id)!, roots.find(({ id }) => id !== portal.id)!]
 }
 
@@ -71,7 +72,7 @@ describe.each(['arbiter', 'other root'])('when the %s leaves', (who) => {
 
   test.each(Object.entries(holders))('%s passes on at once after its clean-up', async (_, hold) => {
     log.length = 0
-    await using mesh = await openTestMesh({ mesh: 'ends', profile: 'wan', arbiter: { quorum: ['a', 'b', 'c'] } })
+    await using mesh = await openTestMesh({ mesh: 'ends', profile: 'lan', arbiter: { quorum: ['a', 'b', 'c'] } })
     const pair = await startArbiter(mesh)
     const [holder, next] = who === 'arbiter' ? pair : pair.toReversed()
     await holder!.act(hold)
@@ -81,6 +82,19 @@ describe.each(['arbiter', 'other root'])('when the %s leaves', (who) => {
     await passed
     expect(log).toEqual([expect.stringMatching(/begins/), expect.stringMatching(/ends/), 'next runs'])
   })
+})
+
+test('look-ups skip an actor that is stopping, although its work still has the name', async () => {
+  await using mesh = await openTestMesh({ profile: 'lan' })
+  const holder = await mesh.startActor('holder')
+  const cleanUp = Promise.withResolvers<void>()
+  const lock = await holder.act(() => claim('job'))
+  void failureOf(holder.act(() => openNursery(() => lock.run(() => cleanUp.promise))))
+  const leaving = holder.leave()
+  await eventually('it is not found', () => mesh.act(() => findActors('holder').length === 0))
+  await expect(mesh.act(() => claim('job', { wait: false }))).rejects.toMatchObject({ code: 'NAME_TAKEN' })
+  cleanUp.resolve()
+  await leaving
 })
 
 test('work that outlasts the grace period is named, and keeps its name until the lease has run out', async () => {

@@ -47,7 +47,7 @@ describe('a root that starts alone', () => {
   test('waits once its machine has met another, and warns of its claim and its flush', async () => {
     await waitsAtStart({ mesh: 'met' })
     const files = await openMesh('met')
-    await keepHasMet(files.hasMet)
+    await keepHasMet(files.hasMet, true)
     await files.rendezvous.close()
     const lines = watchLog()
     const news = topic('news')

@@ -75,6 +75,14 @@ describe('a singleton with replicas', () => {
     expect(witness.most).toBe(1)
   })
 
+  test('runs again at once after its only caller has released it', async () => {
+    using clock = fakeClock({ mesh: true })
+    await using mesh = await openTestMesh()
+    const once = () => mesh.act(() => singleton('job', () => {}, { replicas: 1 }))
+    await advanceUntil(clock, 'it has run', once())
+    expect(await advanceUntil(clock, 'it has run again', once())).toBeLessThan(1_000)
+  })
+
   test('counts an actor once, however often it calls', async () => {
     const lines = watchLog()
     using clock = fakeClock({ mesh: true })

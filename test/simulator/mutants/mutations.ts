@@ -404,8 +404,8 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a holder believes no longer than its lease',
     file: 'leases/claims.ts',
-    find: 'turn.now >= expiryOf(turn.state, claim)',
-    replace: 'false',
+    find: 'now < expiryOf(state, claim)) continue',
+    replace: 'true) continue',
     seed: 1,
   },
   {
@@ -419,7 +419,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a leaving arbiter hands over who holds what',
     file: 'leases/claim-table.ts',
-    find: 'grants.push({ actor: party.actor, life: party.life, id, name, fence })',
+    find: 'grants.push({ actor: party.actor, life: party.life, id, name, fence, round, replica })',
     replace: '',
     plan: { mode: 'safety', faults: ['arbiterLeaves', 'newRoot'] },
     seed: 0,

@@ -71,9 +71,15 @@ export class Callers {
   leave(actor: SimulatedActor): void {
     this.#calling.delete(actor)
     this.release(actor)
-    const root = this.simulation.get(actor.root)
-    if (root === actor) this.simulation.give(root, { type: 'leave' })
-    else if (root !== undefined) this.simulation.clock.after(20, () => this.simulation.give(root, { type: 'leave' }))
+    // A shell stays until an arbiter has confirmed the release.
+    const { simulation } = this
+    const leaveOnceConfirmed = (triesLeft: number): void => {
+      const { ackedRound, round } = actor.core.claims
+      const root = simulation.get(actor.root)
+      if (ackedRound < round && triesLeft > 0) simulation.clock.after(10, () => leaveOnceConfirmed(triesLeft - 1))
+      else if (root !== undefined) simulation.give(root, { type: 'leave' })
+    }
+    leaveOnceConfirmed(100)
   }
 
   /** Puts these actors' machines on a side. */
@@ -113,7 +119,7 @@ export class Callers {
         for (const effect of effects) {
           if (effect.type !== 'emit') continue
           const { event } = effect
-          if (event.type === 'claimLost') this.#callAgain(actor)
+          if (event.type === 'claimLost') this.#callAgain(actor, event.id)
           if (event.type !== 'claimed') continue
           this.runs++
           if (this.#highest !== undefined && compareFences(event.fence, this.#highest) <= 0)
@@ -126,9 +132,11 @@ export class Callers {
     }
   }
 
-  #callAgain(actor: SimulatedActor): void {
+  #callAgain(actor: SimulatedActor, lost: number): void {
     this.simulation.clock.after(between(this.simulation.rng, 0, 300), () => {
-      if (actor.running && this.#calling.has(actor)) this.call(actor)
+      if (!actor.running) return
+      this.simulation.give(actor, { type: 'unclaim', ids: [lost] })
+      if (this.#calling.has(actor)) this.call(actor)
     })
   }
 }

@@ -44,10 +44,10 @@ export const replicaMutations: readonly KnownMutation[] = [
     seed: 1,
   },
   {
-    ...voting,
-    rule: 'a release frees only the voters of that holder',
-    find: ' && isSame(released, voter.backs?.fence)',
-    replace: '',
+    ...counting,
+    rule: 'only a release frees the voters',
+    find: 'releases.find((fence) => isSameFence(fence, replica?.backs?.fence))',
+    replace: 'replica?.backs?.fence',
     seed: 7,
   },
   {
@@ -69,7 +69,7 @@ export const replicaMutations: readonly KnownMutation[] = [
   {
     ...voting,
     rule: 'only the candidate counts its votes',
-    find: ' || !isSame(asks.fence, claim.fence)',
+    find: ' || !isSameFence(asks.fence, claim.fence)',
     replace: '',
     seed: 0,
   },
@@ -97,7 +97,7 @@ export const replicaMutations: readonly KnownMutation[] = [
   {
     ...counting,
     rule: 'a vote counts only for its holder',
-    find: ' && compareFences(backs.fence, asks.fence) === 0',
+    find: ' && isSameFence(backs.fence, asks?.fence)',
     replace: '',
     seed: 1,
   },

@@ -2,6 +2,7 @@
 import type { SimulatedActor } from '../actor.ts'
 import { Broken } from '../laws/law.ts'
 import type { Scenario } from '../mutants/scenarios.ts'
+import { between } from '../rng.ts'
 import { Callers } from './callers.ts'
 import { hintOf } from './play.ts'
 
@@ -36,6 +37,19 @@ export const killedHolder: Scenario = (seed, core) => {
   return undefined
 }
 
+/** The arbiter, which calls nothing, is killed or loses power. */
+export const killedArbiter: Scenario = (seed, core) => {
+  const callers = working(2 * seed + 1, core)
+  const { runs, simulation } = callers
+  simulation.crash(
+    simulation.roots().find((root) => simulation.isArbiter(root))!,
+    seed % 2 === 0,
+  )
+  callers.wait(30_000)
+  if (callers.runs === runs && callers.workers.length === 1) return undefined
+  return new Broken('the work goes on while the arbiter is replaced', `${callers.runs - runs} new runs`)
+}
+
 /** Each caller in turn leaves in order, and is replaced. */
 export const orderlyRollout: Scenario = (seed, core) => {
   const callers = working(seed, core)
@@ -46,6 +60,18 @@ export const orderlyRollout: Scenario = (seed, core) => {
     callers.call(callers.startRoot({ peers: callers.simulation.roots().map(hintOf) }))
     callers.wait(SETTLE_MS)
   }
+  return undefined
+}
+
+/** The arbiter and the holder stop within milliseconds of each other, in either order. */
+export const leavingTogether: Scenario = (seed, core) => {
+  const callers = working(2 * seed + 1, core)
+  const { simulation } = callers
+  const [holder] = callers.workers
+  const arbiter = simulation.roots().find((root) => simulation.isArbiter(root))!
+  simulation.clock.after(between(simulation.rng, 0, 4), () => simulation.give(arbiter, { type: 'leave' }))
+  simulation.clock.after(between(simulation.rng, 0, 4), () => callers.leave(holder!))
+  callers.untilWork('an orderly handover takes under a second', HANDOVER_MS, (worker) => worker !== holder)
   return undefined
 }
 

@@ -271,6 +271,31 @@ describe('a claimant', () => {
     expect(core.state.claims.own.size).toBe(0)
   })
 
+  test('lists a claim whose lease has run out until its work has ended, but for at most a lease', () => {
+    const listedAfter = (then: (core: CoreHarness) => void): number[] => {
+      const core = claimant()
+      core.give({ type: 'claim', id: 1, name: 'crown' })
+      grant(core, 1, [{ id: 1, outcome: 'held', fence }])
+      core.now += claimLease
+      core.give({ type: 'subscribed', peerId: 'arb' })
+      then(core)
+      return sent(core.give({ type: 'claim', id: 2, name: 'orb' }), 'claims')[0]!.message.wants.map(({ id }) => id)
+    }
+    expect(listedAfter(() => {})).toEqual([2, 1])
+    expect(listedAfter((core) => core.give({ type: 'unclaim', ids: [1] }))).toEqual([2])
+    expect(listedAfter((core) => core.pass(lease))).toEqual([2])
+  })
+
+  test('repeats an unanswered release to the next arbiter', () => {
+    const core = claimant()
+    core.give({ type: 'claim', id: 1, name: 'crown' })
+    grant(core, 1, [{ id: 1, outcome: 'held', fence }])
+    core.give({ type: 'unclaim', ids: [1] })
+    core.meet('next', { inc: 2 })
+    const effects = core.hear('next', { type: 'beat', token: { term: 4, inc: 2, peerId: 'next' }, beat: 1 })
+    expect(sent(effects, 'claims')).toMatchObject([{ to: 'next', message: { wants: [] } }])
+  })
+
   test('ignores a grant that is older than a lease', () => {
     const core = claimant()
     core.give({ type: 'claim', id: 1, name: 'crown' })

@@ -9,6 +9,7 @@ import {
   openNursery,
   type Portal,
   runOnArbiter,
+  runProcess,
   shield,
   singleton,
   sleep,
@@ -17,6 +18,7 @@ import { redirectLogs } from '../../node/actor/log.ts'
 import { eventually, openTestMesh } from '../../testing/index.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { failureOf } from '../support/failure-of.ts'
+import { startProgram } from '../support/program.ts'
 
 expectNothingLeft()
 
@@ -132,6 +134,36 @@ test('a supervised task is restarted only when all that it has begun has ended',
     })
     expect(await supervised.result()).toEqual(ALL_ENDED)
   })
+})
+
+test("a body that throws waits for a sibling's shield, which keeps its context, and for a program", async () => {
+  await withHelper(async (portal) => {
+    const cleanUp = async () => {
+      await using context = await portal.openContext(hold)
+      await delay(30)
+      await context.run(() => log.push('shield ends'))
+    }
+    const sibling = async () => {
+      try {
+        await sleep(Infinity)
+      } finally {
+        await shield(5_000, cleanUp)
+      }
+    }
+    const program = async () => {
+      await failureOf(runProcess('sleep', [60]))
+      log.push('program ends')
+    }
+    const body = () => Promise.all([sibling(), program(), delay(100).then(() => Promise.reject(new RangeError('own')))])
+    await expect(singleton('job', body)).rejects.toBeInstanceOf(RangeError)
+    expect(ended()).toEqual(['program ends', 'shield ends'])
+  })
+})
+
+test('under joinMesh, the cancel of a promise that a failed body has not awaited does not end the process', async () => {
+  await using program = await startProgram(new URL('fixtures/failed-lock.ts', import.meta.url))
+  await program.waitForExit()
+  expect(program.stdout).toEqual(['caught', 'lives'])
 })
 
 test("a body that throws leaves the enclosing block's calls and streams alone", async () => {
