@@ -2,11 +2,11 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { openMesh } from '../../../discovery/admission/mesh-files.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
-import { keepHasMet, keepOffset } from '../../../discovery/seeds/kept-values.ts'
+import { keepHasMet, keepOffset, readKeptOffset } from '../../../discovery/seeds/kept-values.ts'
 import { claim, getArbiter, joinMesh, type MeshOptions, singleton, sleep, topic } from '../../../index.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
-import { cutOff, fakeClock, openTestMesh } from '../../../testing/index.ts'
+import { cutOff, eventually, fakeClock, openTestMesh } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -99,7 +99,11 @@ test('a joiner lifts the tokens above those of a later mesh that its machine has
     return term
   }
   const ofLaterMesh = Date.now() + 60_000
-  await tokenOfJob(() => keepOffset(currentRuntime().options.files!.termOffset, ofLaterMesh))
+  await tokenOfJob(async () => {
+    const { termOffset } = currentRuntime().options.files!
+    await eventually('the job has saved its own offset', async () => (await readKeptOffset(termOffset)) > 0)
+    await keepOffset(termOffset, ofLaterMesh)
+  })
   const lifted = await tokenOfJob()
   // The later mesh may have had elections too.
   expect(lifted).toBeGreaterThan(ofLaterMesh + 1_000)
