@@ -5,32 +5,31 @@ import { declare, gate, hang, serve, until } from './support.ts'
 
 test('a run that crashes its replica becomes stuck, and its neighbours begin three times at most', async () => {
   const begins = { before: 0, bad: 0, after: 0 }
+  /** From the third replica on, all are suspects. They take turns, in any order. */
+  const besideBad: string[] = []
+  let crashes = 0
   const job = declare('job', (flow) =>
     flow.step('work', async () => {
+      if (crashes >= 2 && begins.bad > crashes) besideBad.push(flow.key)
       const count = ++begins[flow.key as keyof typeof begins]
       if (flow.key === 'bad' || count < 3) await hang()
     }),
   )
   const { act, replicas, start, log } = await serve([job])
-  for (const key of Object.keys(begins)) {
-    await act(() => job.get(key).start())
-    // Suspects are tried in the order of their starts, but within one millisecond in that of their keys.
-    const startedBy = Date.now()
-    await eventually('the clock has moved on', () => Date.now() > startedBy + 2)
-  }
+  for (const key of Object.keys(begins)) await act(() => job.get(key).start())
   let replica = replicas[0]!
   for (let crash = 1; crash <= 5; crash++) {
     await eventually(
       'the bad step runs',
       () => begins.bad === crash && Math.min(begins.before, begins.after) >= Math.min(crash, 2),
     )
-    expect(begins.after).toBe(Math.min(crash, 2))
     await replica.die()
+    crashes = crash
     replica = await start(`after crash ${crash}`)
   }
   expect((await act(() => until(job.get('bad'), 'stuck'))).problem).toMatch(/5 times in a row.*runs retry/)
   await act(() => Promise.all([job.get('before').result(), job.get('after').result()]))
-  expect(begins).toEqual({ before: 3, bad: 5, after: 3 })
+  expect([begins, besideBad]).toEqual([{ before: 3, bad: 5, after: 3 }, []])
   expect(log.filter((line) => line.includes('is stuck'))).toEqual([expect.stringContaining('"bad"')])
 })
 
