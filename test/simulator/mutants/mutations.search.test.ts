@@ -54,7 +54,7 @@ describe('turning rules off', () => {
 
   test.each([
     ['is not there any more', 'no such text', 0],
-    ['stands there twice', 'return', 5],
+    ['stands there twice', 'return', 6],
   ])('a rule whose text %s fails with advice', async (_, find, times) => {
     await expect(loadMutant({ ...rule, find })).rejects.toThrow(
       `does not stand once in discovery/core/state/token.ts, but ${times} times: ${find}. Where it has moved`,

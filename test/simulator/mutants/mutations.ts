@@ -254,7 +254,7 @@ export const mutations: readonly KnownMutation[] = [
     file: 'swim/probes.ts',
     find: 'if (suspicion === undefined) return',
     replace: 'if (suspicion === undefined || turn.now > 0) return',
-    seed: 25,
+    seed: 19,
   },
   {
     rule: 'nobody waits for the word of those who have died meanwhile',
