@@ -63,7 +63,7 @@ function vote({ state, now }: Turn, voter: Voter, request: VoteRequest): void {
   if (now < voter.since + promiseMs(longerProfile(state.profile, holders))) return
   const { backs } = voter
   const order = backs === undefined ? 1 : compareFences(request.fence, backs.fence)
-  // Any two majorities share a voter, so tokens rise.
+  // Two majorities of the same callers share a voter, so tokens rise until callers are replaced.
   if (order < 0) return
   if (order > 0 && now < voter.boundUntil) return
   if (order === 0 && request.at <= backs!.at) return

@@ -5,7 +5,7 @@ import { type Fence, isSameFence, majority } from '../state/token.ts'
 
 /* The arbiter's side of claims with `replicas`: it passes the holder's requests on, and counts the votes. See replicas.ts. */
 
-/** Stores a caller's latest request and vote, and adds those whom the news concerns to `toNotify`. */
+/** Stores a caller's latest request and vote, and adds the callers that must hear of them at once to `toNotify`. */
 export function noteReplica(entry: Entry, claimant: Claimant, replica: ReplicaRequest, toNotify: Set<Party>): void {
   const before = claimant.replica
   claimant.replica = replica
