@@ -41,7 +41,7 @@ export {
   type ExposeOptions,
   type FunctionKind,
 } from './rpc/functions/exposed.ts'
-export { named } from './rpc/functions/named.ts'
+export { named, namedModule } from './rpc/functions/named.ts'
 export {
   intercept,
   type CallMeta,

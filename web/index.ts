@@ -25,7 +25,7 @@ export type { RemoteContext } from '../rpc/caller/remote-context.ts'
 export type { RemoteStream } from '../rpc/caller/remote-stream.ts'
 export type { Subscription } from '../rpc/streams/fan-out.ts'
 export { joinMesh } from './join-mesh.ts'
-export { named } from './named.ts'
+export { named, namedModule } from './named.ts'
 export type {
   Named,
   WebEntities,

@@ -1,6 +1,6 @@
 import * as option from '../node/input/option-types.ts'
 import { type AnyFunction, checkFunctionId } from '../rpc/functions/exposed.ts'
-import type { KindOf } from '../rpc/functions/named.ts'
+import { type FunctionsOf, type KindOf, type KindsOf, nameEach } from '../rpc/functions/named.ts'
 import type { Named } from './types.ts'
 
 /**
@@ -20,4 +20,20 @@ import type { Named } from './types.ts'
 export function named<F extends AnyFunction>(id: string, ...kind: KindOf<F>): Named<F> {
   checkFunctionId(id)
   return { id, kind: option.oneOf(['value', 'stream'])(kind[0] ?? 'value', 'kind') }
+}
+
+/** The result of `namedModule` in a page. */
+export type NamedModule<Api> = { readonly [Name in keyof FunctionsOf<Api>]: Named<FunctionsOf<Api>[Name]> }
+
+/**
+ * Like {@link named}, for all functions of an interface. A missing, misspelt or wrongly marked one does not compile.
+ *
+ * @throws InvalidArgument if the namespace, a name or a kind is invalid
+ * @example
+ * ```ts
+ * const words = namedModule<typeof import('./words.ts')>('words', { count: 'value', spell: 'stream' })
+ * ```
+ */
+export function namedModule<Api>(namespace: string, kinds: KindsOf<Api>): NamedModule<Api> {
+  return nameEach(namespace, kinds, named) as NamedModule<Api>
 }

@@ -8,10 +8,10 @@ import { MAX_SIGNATURE_LENGTH } from '../../scripts/docs/signature.ts'
 import { parseSource } from '../../scripts/docs/source.ts'
 
 const PLATFORM_TYPES = `AbortSignal AsyncDisposable AsyncGenerator AsyncIterable AsyncIterableIterator Awaited Date
-  Disposable Error Exclude IncomingMessage Iterable IteratorResult NonNullable Omit Parameters Pick Promise PromiseLike
-  PropertyKey Readonly ReadonlyMap Record ReturnType Server Uint8Array URL Writable`.split(/\s+/)
+  Disposable Error Exclude Extract IncomingMessage Iterable IteratorResult NonNullable Omit Parameters Pick Promise
+  PromiseLike PropertyKey Readonly ReadonlyMap Record ReturnType Server Uint8Array URL Writable`.split(/\s+/)
 
-const TYPE_PARAMETERS = `Args Class F Fields Fn Functions Input Key L Listed Name One Other Outcome R Receive Result S
+const TYPE_PARAMETERS = `Api Args Class F Fields Fn Functions Input Key L Listed Name One Other Outcome R Receive Result S
   Send Signals Sources Started State T Value View`.split(/\s+/)
 
 /** A line of code of its own, or the code that begins a field's list item. */

@@ -3,6 +3,7 @@ import { expect, expectTypeOf, test } from 'vitest'
 import { gatewayUrls } from '../../web/dial.ts'
 import {
   named,
+  namedModule,
   type RemoteStream,
   type WebEntities,
   type WebEntity,
@@ -30,6 +31,17 @@ test('named() carries the type of a function, and demands the kind of a stream',
   // @ts-expect-error This function is no stream.
   named<typeof Shop.hang>('shop#hang', 'stream')
   expect(() => named('count')).toThrow("write 'namespace#name'")
+})
+
+test('namedModule() names each function of an interface', () => {
+  type Api = Pick<typeof Shop, 'count' | 'hang'>
+  const api = namedModule<Api>('shop', { count: 'stream', hang: 'value' })
+  expect(api).toEqual({ count: named<Api['count']>('shop#count', 'stream'), hang: named('shop#hang') })
+  expectTypeOf((shop: WebPortal) => shop.run(api.count, 3)).returns.toEqualTypeOf<RemoteStream<number>>()
+  // @ts-expect-error A function is missing.
+  namedModule<Api>('shop', { count: 'stream' })
+  // @ts-expect-error It is a stream.
+  namedModule<Api>('shop', { count: 'value', hang: 'value' })
 })
 
 test("an entity's function is typed without its first parameter", () => {

@@ -3,6 +3,7 @@ import {
   broadcast,
   expose,
   named,
+  namedModule,
   openNursery,
   openPool,
   type Portal,
@@ -13,6 +14,7 @@ import { openTestMesh } from '../../../testing/index.ts'
 import { tasks } from '../../patterns/pool/fixtures/tasks.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
+import type * as BillingModule from '../fixtures/billing.ts'
 import { Billing, charge, exposeBilling, invoices, probes, till, type wait } from '../fixtures/billing.ts'
 
 expectNothingLeft()
@@ -185,4 +187,69 @@ test('a wrong type does not compile', () => {
     // @ts-expect-error It is no function.
     named<Billing['log']>('billing#log'),
   ]).toBeFunction()
+})
+
+test('a named module works with portals, services and pools', async () => {
+  await using mesh = await openTestMesh()
+  const { portal } = await mesh.startActor('billing', { modules: [exposeBilling(new Billing())], groups: ['billing'] })
+  const billing = namedModule<Billing>('billing', { charge: 'value', invoices: 'stream', till: 'value' })
+  const probe = namedModule<{ wait: typeof wait }>('request-probes', { wait: 'value' })
+  await mesh.act(async () => {
+    expect(await portal.run(billing.charge, 10)).toBe('10 EUR')
+    expect(await Array.fromAsync(service('billing').run(billing.invoices, 1))).toEqual(['EUR'])
+    await using context = await portal.openContext(billing.till, 1)
+    expect(context.started).toBe('EUR')
+    await openPool({ modules: [probes], size: 1 }, (pool) => pool.run(probe.wait, 0))
+  })
+})
+
+test.each([
+  [undefined, { charge: 'value' }, 'the namespace'],
+  ['a#b', { charge: 'value' }, "'a#b#charge'"],
+  ['billing', undefined, 'kinds by name'],
+  ['billing', ['charge'], 'kinds by name'],
+  ['billing', { charge: undefined }, 'the kind of billing#charge'],
+  ['billing', { till: 'context' }, 'use one of value, stream'],
+])('namedModule(%j, %j) throws its cure', (namespace, kinds, cure) => {
+  expect(() => namedModule(namespace as never, kinds as never)).toThrow(cure)
+})
+
+test('a named module must match its interface', () => {
+  interface Api {
+    readonly currency: string
+    charge(cents: number): Promise<string>
+    watch?(): AsyncGenerator<number>
+    find(id: number): number
+    find(name: string): string
+  }
+  const kinds = { charge: 'value', watch: 'stream', find: 'value' } as const
+  const api = namedModule<Api>('api', kinds)
+  expectTypeOf<keyof typeof api>().toEqualTypeOf<'charge' | 'watch' | 'find'>()
+  expectTypeOf((portal: Portal) => portal.run(api.watch)).returns.toEqualTypeOf<RemoteStream<number>>()
+  expectTypeOf((portal: Portal) => portal.run(api.find, 'ada')).returns.toEqualTypeOf<Promise<string>>()
+  expectTypeOf((portal: Portal) => [
+    // @ts-expect-error The amount is a number.
+    portal.run(api.charge, '1'),
+    // @ts-expect-error A function is missing.
+    namedModule<Api>('api', { watch: 'stream', find: 'value' }),
+    // @ts-expect-error The optional function is missing.
+    namedModule<Api>('api', { charge: 'value', find: 'value' }),
+    // @ts-expect-error There is no such function.
+    namedModule<Api>('api', { ...kinds, chrage: 'value' }),
+    // @ts-expect-error It is no function.
+    namedModule<Api>('api', { ...kinds, currency: 'value' }),
+    // @ts-expect-error It is no generator.
+    namedModule<Api>('api', { ...kinds, charge: 'stream' }),
+    // @ts-expect-error It is a generator.
+    namedModule<Api>('api', { ...kinds, watch: 'value' }),
+    // @ts-expect-error It has no kind.
+    namedModule<Api>('api', { ...kinds, charge: undefined }),
+    // @ts-expect-error Without an interface, it has no functions.
+    namedModule('api', kinds).charge,
+  ]).toBeFunction()
+})
+
+test("a module's type is an interface, without its constants and classes", () => {
+  type Names = keyof ReturnType<typeof namedModule<typeof BillingModule>>
+  expectTypeOf<Extract<Names, 'wait' | 'probes' | 'Billing'>>().toEqualTypeOf<'wait'>()
 })
