@@ -29,12 +29,18 @@ export interface InterceptedCall {
   readonly args: readonly unknown[]
   /** The other actor. A caller has no name if it is not in this actor's registry, such as the command. */
   readonly peer: { readonly id: string; readonly name: string | undefined }
-  /** `send` fills it before `next()`, and `serve` reads it. */
-  readonly meta: CallMeta
+  /** `send` fills it before `next()`, and `serve` reads it. An assignment replaces all entries. */
+  meta: CallMeta
 }
 
-/** Wraps one call. `next()` continues the call, and settles when the function, stream or context has ended. */
-export type Interceptor = <Result>(call: InterceptedCall, next: () => Promise<Result>) => Promise<Result | void>
+/**
+ * Wraps one call. `next()` continues the call, and settles when the function, stream or context has ended.
+ * `next(error)` refuses the call, and rejects with that `Error`. Any other argument is ignored.
+ */
+export type Interceptor = <Result>(
+  call: InterceptedCall,
+  next: ((error: Error) => Promise<Result>) & (() => Promise<Result>),
+) => Promise<Result | void>
 
 /** Options for `intercept`. Give at least one. */
 export interface InterceptOptions {

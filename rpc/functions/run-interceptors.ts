@@ -1,7 +1,12 @@
+import { types } from 'node:util'
 import { logLostError } from '../../node/actor/lost-errors.ts'
+import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
-import type { InterceptedCall, Interceptor } from './intercept.ts'
+import type { CallMeta, InterceptedCall, Interceptor } from './intercept.ts'
+
+const IGNORED_STRING =
+  'an interceptor passed a string to next(), and the call goes on: pass an Error to refuse it, or else pass nothing'
 
 /** Whether an error of `next()` must reach the caller, even if an interceptor throws another. */
 type IsFinal = (error: unknown) => boolean
@@ -13,8 +18,20 @@ export function runInterceptors(
   perform: () => Promise<unknown>,
   isFinal: IsFinal,
 ): Promise<unknown> {
-  // An assignment would have no effect, so it throws.
-  const call = Object.freeze({ ...given, args: Object.freeze([...given.args]) })
+  // An assignment to another field would have no effect, so it throws.
+  const call = Object.freeze({
+    ...given,
+    args: Object.freeze([...given.args]),
+    get meta(): CallMeta {
+      return given.meta
+    },
+    set meta(meta: CallMeta) {
+      if (typeof meta !== 'object' || meta === null)
+        throw new InvalidArgument('call.meta takes an object, as in call.meta = { token }')
+      // Later interceptors must not write into an object that other calls share.
+      given.meta = { ...meta }
+    },
+  })
   const runFrom = (index: number): Promise<unknown> =>
     index === interceptors.length ? perform() : runOne(interceptors[index]!, call, () => runFrom(index + 1), isFinal)
   return runFrom(0)
@@ -30,10 +47,12 @@ async function runOne(
   const misuse = (what: string): Error => new InvalidArgument(`an interceptor of ${call.functionId} ${what}`, failure)
   let inner: Promise<unknown> | undefined
   let mayProceed = true
-  const next = (): Promise<unknown> => {
+  const next = (given?: unknown): Promise<unknown> => {
     if (!mayProceed) return handled(Promise.reject(misuse('called next() twice or too late: call it once')))
     mayProceed = false
-    inner = proceed()
+    // Express refuses a request with a string too, but `.then(next)` may pass one by chance.
+    if (typeof given === 'string') warnRarely(interceptor, 'rpc', IGNORED_STRING)
+    inner = given instanceof Error || types.isNativeError(given) ? Promise.reject(given) : proceed()
     inner.catch((cause: unknown) => {
       failure = { cause }
     })

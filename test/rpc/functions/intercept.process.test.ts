@@ -1,6 +1,7 @@
 // oxlint-disable promise/no-callback-in-promise -- An interceptor's `next` returns a promise.
 import { Readable } from 'node:stream'
-import { afterEach, beforeEach, describe, expect, expectTypeOf, test } from 'vitest'
+import { runInNewContext } from 'node:vm'
+import { afterEach, beforeEach, describe, expect, expectTypeOf, test, vi } from 'vitest'
 import {
   broadcast,
   entity,
@@ -212,6 +213,46 @@ describe.each(['send', 'serve'] as const)('a %s interceptor', (side) => {
     expect(billing.log).toEqual([])
   })
 
+  test.each<[string, Interceptor]>([
+    ['returns', (_call, next) => next(new Error('refused'))],
+    ['does not return', async (_call, next) => void next(new Error('refused'))],
+    ['catches', (_call, next) => next(new Error('refused')).catch(() => {})],
+    ['takes from another realm', (_call, next) => next(runInNewContext("new Error('refused')") as Error)],
+  ])('refuses a call with next(error), which it %s', async (_what, interceptor) => {
+    await add(interceptor)
+    for (const call of KINDS) expect(await failureOf(call())).toMatchObject(thrown({ message: 'refused' }))
+    expect(billing.log).toEqual([])
+  })
+
+  test.each([null, { signal: undefined }, 'OK'])(
+    'goes on after next(%j), and warns only of a string',
+    async (given) => {
+      using write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+      await add((_call, next) => Promise.resolve(given).then(next))
+      expect(await server.portal.run(charge, 1)).toBe('1 EUR')
+      expect(String(write.mock.calls).includes('pass an Error')).toBe(given === 'OK')
+    },
+  )
+
+  test('can assign meta, also in sloppy mode, and later writes leave its object alone', async () => {
+    const shared = { tenant: 'acme' }
+    const calls: InterceptedCall[] = []
+    await add(runInNewContext('(call, next) => { call.meta = shared; return next() }', { shared }) as Interceptor)
+    await add((call, next) => {
+      call.meta.user = 'ada'
+      return next()
+    })
+    await server.act(() => intercept({ serve: noting(calls) }))
+    await inRequest('a', () => server.portal.run(charge, 1))
+    expect(calls.map(({ meta }) => meta)).toEqual([{ tenant: 'acme', user: 'ada' }])
+    expect(shared).toEqual({ tenant: 'acme' })
+  })
+
+  test('can assign only an object to meta', async () => {
+    await add(runInNewContext("(call, next) => { call.meta = 'acme'; return next() }") as Interceptor)
+    expect(await failureOf(server.portal.run(charge, 1))).toMatchObject(thrown(INVALID))
+  })
+
   test('loses no result and no error if it does not return next()', async () => {
     await add(async (_call, next) => void next())
     expect(await Promise.all(KINDS.map((call) => call()))).toEqual(['1 EUR', ['EUR'], '1 EUR'])
@@ -390,6 +431,8 @@ test('intercept refuses bad options, a missing actor and endless additions', asy
   expect(await failureOf(mesh.act(() => Array.from({ length: 64 }, passRequestIds)))).toMatchObject({
     limit: 'MAX_INTERCEPTORS',
   })
+  // @ts-expect-error Only an Error refuses a call.
+  expectTypeOf(() => intercept({ send: (_call, next) => next('refused') })).toBeFunction()
   // @ts-expect-error It does not return next().
   expectTypeOf(() => intercept({ send: (_call, next) => void next() })).toBeFunction()
 })
