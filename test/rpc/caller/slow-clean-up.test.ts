@@ -36,6 +36,13 @@ describe.each(ways)('%s', (_, stop) => {
     gate('w clean-up').resolve()
     await logged(here, /after its caller had gone on: .*w could not commit/)
   })
+
+  test('gives no warning with a graceMs of 0, but logs a late error', async () => {
+    await here.mesh.act(() => stop({ graceMs: 0 }, 'failing'))
+    expect(here.lines).toEqual([])
+    gate('w clean-up').resolve()
+    await logged(here, /after its caller had gone on: .*w could not commit/)
+  })
 })
 
 test('a disposal waits a second by default, and longer with graceMs', async () => {

@@ -46,6 +46,8 @@ function outlives(record: WitnessRecord, work: Entry<'began'>, nursery: number):
 
 function mayOutlive(record: WitnessRecord, work: Entry<'began'>, nursery: number): boolean {
   if (record.find('returned', nursery)?.handles.includes(work.id) === true) return true
+  // With `graceMs: 0`, the caller has asked to go on without the clean-up, and gets no warning.
+  if (work.hasNoGrace === true && record.find('cancelled', work.id) !== undefined) return true
   const joined = record.orderOf('joined', nursery)
   const end = record.orderOf('left', nursery)
   const warnings = record.all('logged').filter(({ order }) => order < end)
