@@ -1,6 +1,9 @@
 import { type FunctionDescription, type Invoked, type MemberSnapshot, RemoteActorError } from '../../index.ts'
 import { filterByName } from '../../node/input/names.ts'
 import { unquote } from '../../node/input/unquote.ts'
+import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { WITH_OPTIONS } from '../../rpc/caller/portal.ts'
+import { readMeta } from '../../rpc/wire/call-meta.ts'
 import { badOption, CommandError, EXIT } from '../kit/command-error.ts'
 import { readTexts, readValue } from '../kit/input/read-input.ts'
 import { readKey } from '../kit/input/read-key.ts'
@@ -55,9 +58,10 @@ async function invokeIn(
   // Only the actor can tell whether the first argument is JSON or an entity's key.
   const [first, ...rest] = await readTexts(args)
   const values = rest.map((text, i) => readValue(text, `argument ${i + 2}`))
+  const sent = options.meta === undefined ? NO_OPTIONS : { ...NO_OPTIONS, meta: readMeta(options.meta) }
   const look = async (meshView: MeshView, output: Output): Promise<void> => {
     const member = chooseCallee(meshView, actor, functionId)
-    const portal = meshView.portal(member)
+    const portal = meshView.portal(member)[WITH_OPTIONS](sent)
     try {
       const known = await portal.describe()
       if (first !== undefined) {

@@ -1,6 +1,6 @@
 import { Argument, Option } from 'commander'
 import { LEVELS } from '../kit/input/choices.ts'
-import { readCount } from '../kit/input/read-option.ts'
+import { readCount, readEntry } from '../kit/input/read-option.ts'
 import { readTimeout } from '../kit/input/read-time.ts'
 import { commandGroup, type Declaration, type OptionsOf, STORE, WHERE } from '../kit/subcommands/declaration.ts'
 
@@ -28,6 +28,7 @@ function declare(declaration: Declaration) {
       .argument('<function>', "namespace#name, as listed by 'greenroom describe'")
       .argument('[json...]', "arguments, each as JSON, but an entity's key as text; - reads one from standard input")
       .option('--timeout <time>', 'time limit, such as 500ms or 5s; default none', readTimeout)
+      .option('--meta <key=value>', "sets a string in call.meta, for the actor's interceptors; repeatable", readEntry)
       .option('--stack', 'prints the remote stack trace of an error, if the actor sends it')
   const stopping = (name: string, description: string, examples: readonly string[]) =>
     declaration
@@ -49,6 +50,7 @@ function declare(declaration: Declaration) {
       `greenroom call adder sums#add 1 2 --json`,
       `greenroom call printer paper#print '"hello"' '{"copies": 2}'`,
       'greenroom call bank account#deposit ada 5',
+      'greenroom call billing billing#charge 10 --meta tenant=acme',
     ]),
     stream: calling('stream', 'calls a streaming function and prints one item per line; Ctrl-C cancels it', [
       'greenroom stream ticker market#prices',

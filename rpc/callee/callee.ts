@@ -183,6 +183,7 @@ export class Callee {
     const { call } = this.#admit(functionId, kind, peer)
     const parent = currentScope()
     const task = new Task(parent, parent instanceof Task ? parent.id : 0, functionId, peer)
+    if (parent instanceof Task) task.meta = parent.meta
     this.#began(task)
     this.#invoked.set(task, peer)
     const ended = (outcome: CallOutcome, error?: unknown): void => {

@@ -2,6 +2,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionType, type OptionTypes, renamedTo } from '../../node/input/read-options.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
+import type { MetaEntries } from '../wire/call-meta.ts'
 
 /** Options for `portal.with`. */
 export interface CallOptions {
@@ -14,7 +15,7 @@ export interface CallOptions {
    * Milliseconds until each call, or whole stream, rejects with DeadlineExceeded. Default: no timeout.
    *
    * It is a deadline in real time, which the called actor enforces too. It includes any time in which the caller's
-   * event loop is blocked.
+   * event loop is blocked. The wait for the function's clean-up, up to `graceMs`, comes on top of it.
    */
   readonly timeoutMs?: number
   /** @deprecated Use {@link timeoutMs}. */
@@ -27,8 +28,8 @@ export interface CallOptions {
   readonly retry?: 'idempotent'
   /**
    * Milliseconds that a cancel, a `break` or a disposal waits for the function's clean-up, 0 to 2^31-1 or `Infinity`.
-   * After that the caller goes on with a warning, and logs an error that comes later. Default: 1,000, or in a cancelled
-   * nursery as long as that waits for its actors.
+   * After that the caller goes on, with a warning unless this is 0, and logs an error that comes later. Default: 1,000,
+   * or in a cancelled nursery as long as that waits for its actors.
    */
   readonly graceMs?: number
 }
@@ -49,8 +50,11 @@ export const CALL_OPTIONS: OptionTypes<CallOptions> = {
   graceMs: graceType,
 }
 
-/** Options that were given in several steps. */
-export type Layered<Options> = Omit<Options, 'signal'> & { readonly signals: readonly AbortSignal[] }
+/** Options that were given in several steps. Only the command sets `meta`. */
+export type Layered<Options> = Omit<Options, 'signal'> & {
+  readonly signals: readonly AbortSignal[]
+  readonly meta?: MetaEntries
+}
 
 export const NO_OPTIONS: Layered<object> = { signals: [] }
 

@@ -48,6 +48,13 @@ export function readConditions(text: string, before: Condition[] = []): Conditio
   }
 }
 
+/** `key=value`, where the value may contain `=`. Entries add up when the option is given several times. */
+export function readEntry(text: string, before: [string, string][] = []): [string, string][] {
+  const [, key, value = ''] = /^([^=\s]+)=(.*)$/s.exec(text) ?? []
+  if (key === undefined) throw new InvalidArgumentError('give key=value, as in tenant=acme')
+  return [...before, [key, value]]
+}
+
 /** Words that are separated by commas outside double quotes. They add up when the option is given several times. */
 export function readWords(text: string, before: string[] = []): string[] {
   const list = text.trim().startsWith('"') ? text : unquote(text)
