@@ -1,4 +1,12 @@
+import { inspect } from 'node:util'
+import { startupOptions } from '../startup-options.ts'
 import { isAnyCancellationError } from './cancellation-errors.ts'
+
+/** Node's `--unhandled-rejections`. It is read at once, because a program may change NODE_OPTIONS for its children. */
+const mode =
+  startupOptions()
+    .flatMap((option) => /^--unhandled[-_]rejections=(.+)/.exec(option)?.[1] ?? [])
+    .at(-1) ?? 'throw'
 
 /** All share one listener, which can then tell whether the program has one of its own. */
 const users = new Set<object>()
@@ -20,7 +28,18 @@ export function ignoreUnhandledCancellations(): () => void {
 }
 
 function onRejection(reason: unknown): void {
-  if (isAnyCancellationError(reason) || process.listenerCount('unhandledRejection') > 1) return
-  // Node's default behaviour: the rejection becomes an uncaught exception.
-  throw reason
+  if (process.listenerCount('unhandledRejection') > 1) return
+  actOnRejection(reason, () => {
+    throw reason
+  })
+}
+
+/** Does what a listener for `unhandledRejection` keeps Node from doing, unless the reason is a cancellation error. */
+export function actOnRejection(reason: unknown, crash: () => void): void {
+  if (isAnyCancellationError(reason)) return
+  if (mode === 'throw') return crash()
+  // Node applies `strict`, `warn` and `none` in spite of a listener.
+  if (mode !== 'warn-with-error-code') return
+  process.emitWarning(inspect(reason), 'UnhandledPromiseRejectionWarning')
+  process.exitCode = 1
 }

@@ -2,6 +2,7 @@ import { isAbsolute } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { readEnv } from '../../node/input/environment.ts'
 import { sameName } from '../../node/input/names.ts'
+import { startupOptions, withValues } from '../../node/startup-options.ts'
 import { childEntry } from './child-entry.ts'
 import type { ActorLimits } from './limits.ts'
 
@@ -38,11 +39,8 @@ export function nodeOptions(name: string, limits: ActorLimits): string[] {
 
 /** The relative paths and package names that a child loads at startup, from its Node options and from NODE_OPTIONS. */
 export function relativeStartupFiles(): string[] {
-  const words = (process.env['NODE_OPTIONS']?.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((word) =>
-    word.replaceAll('"', ''),
-  )
-  return withValues([...words, ...process.execArgv])
-    .flatMap((option) => LOADS_FILE.exec(option.join('='))?.[1] ?? [])
+  return startupOptions()
+    .flatMap((option) => LOADS_FILE.exec(option)?.[1] ?? [])
     .filter((file) => !isAbsolute(file) && !URL.canParse(file) && !isBundle(file))
 }
 
@@ -62,16 +60,6 @@ export function isInspected(name: string): boolean {
 /** Whether Node runs with `--input-type`. Worker threads must then be given as source text too. */
 export function hasInputType(): boolean {
   return process.execArgv.some((option) => option.startsWith('--input-type'))
-}
-
-/** Groups each option with its separate value. Node rejects values that begin with a dash. */
-function withValues(words: readonly string[]): string[][] {
-  const options: string[][] = []
-  for (const word of words) {
-    if (word.startsWith('-')) options.push([word])
-    else options.at(-1)?.push(word)
-  }
-  return options
 }
 
 function heapOption({ memoryMb }: ActorLimits): string | undefined {

@@ -32,6 +32,7 @@ import { applyEnvironment } from '../../nursery/process/environment.ts'
 import { resolveTypeScriptImports } from '../../nursery/process/typescript-imports.ts'
 import { asCause, because } from '../../node/history/causes.ts'
 import { exposeSkipTime } from '../../node/scopes/clock.ts'
+import { actOnRejection } from '../../node/scopes/unhandled-cancels.ts'
 
 /**
  * The entry file of a child process or thread. It imports no user code until the parent has sent the list of modules
@@ -78,7 +79,7 @@ process.on('SIGINT', () => {})
 process.on('SIGHUP', ignoreTerminalErrors)
 process.on('SIGUSR2', () => {})
 process.on('uncaughtException', (error) => void crash(error))
-process.on('unhandledRejection', (error) => void crash(error))
+process.on('unhandledRejection', (error) => actOnRejection(error, () => void crash(error)))
 
 /** Prepares a warm process: does the part of the boot that is the same for every actor. */
 async function prepare({ secrets: known, relay, parent: { id, addresses }, depth }: PrepareMessage): Promise<void> {

@@ -87,9 +87,10 @@ export async function runChecked<T>(main: () => T | Promise<T>, options: RunOpti
     else if (thrown === undefined) await runtime?.drain.flush()
     const cause = thrown === undefined ? undefined : asCause(thrown)
     await runtime?.stop(because(new Cancelled(runtime.actor.name, 'main() has ended'), cause))
-    unlisten()
     disown()
     await signals.release(thrown)
+    // Node reports the stop's unhandled rejections only after a turn, for which the release has waited.
+    unlisten()
   }
 }
 

@@ -210,3 +210,34 @@ describe('in a root of run()', () => {
     expect(root.stdout).toEqual(['up', 'heard RangeError: nobody awaits this', 'run has ended'])
   })
 })
+
+describe("Node's --unhandled-rejections", () => {
+  const program = new URL('../root/fixtures/forgets.ts', import.meta.url)
+  const FLAG = '--unhandled-rejections'
+  const WARNS = { code: 0, wentOn: true, isShown: true }
+  const SILENT = { code: 0, wentOn: true, isShown: false }
+  const ENDS = { code: 1, wentOn: false, isShown: true }
+
+  test.each<[string, string, string, object]>([
+    ['run', `${FLAG} warn`, '', WARNS],
+    ['run', '', '--unhandled_rejections "none"', SILENT],
+    ['run', `${FLAG}=throw`, `${FLAG}=none`, ENDS],
+    ['run', `${FLAG}=strict`, '', ENDS],
+    ['run', `${FLAG}=warn-with-error-code`, '', { ...WARNS, code: 1 }],
+    ['cancel', '', '', SILENT],
+    ['cancel', `${FLAG}=warn-with-error-code`, '', SILENT],
+    ['leave', '', `${FLAG}=warn`, WARNS],
+    ['leave', '', '', ENDS],
+    ['process', `${FLAG} warn`, '', WARNS],
+    ['process', `${FLAG}=strict`, '', ENDS],
+    ['thread', `${FLAG}=warn`, '', WARNS],
+    ['thread', '', `${FLAG}=none`, SILENT],
+  ])("holds in %s with '%s' and NODE_OPTIONS='%s'", async (place, flags, NODE_OPTIONS, expected) => {
+    const nodeArgs = flags.split(' ').filter(Boolean)
+    await using root = await startProgram(program, { args: [place], nodeArgs, env: { NODE_OPTIONS } })
+    const { code } = await root.waitForExit(20_000)
+    const isShown = root.stderr.join().includes('nobody awaits this')
+    expect({ code, wentOn: root.stdout.includes('went on'), isShown }).toEqual(expected)
+    expect(root.stderr.join()).not.toContain('another uncaught error')
+  })
+})
