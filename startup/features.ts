@@ -19,6 +19,7 @@ import type { Feature } from '../nursery/runtime/feature.ts'
 import { entityAdmin } from '../durable/replica/admin-feature.ts'
 import { entities } from '../durable/client/feature.ts'
 import { batchBuiltins } from '../patterns/pool/serve-batches.ts'
+import { leftCallsBuiltin } from '../patterns/pool/serve-left-calls.ts'
 import { queueBuiltins } from '../patterns/pool/serve-queue.ts'
 import { topicBuiltins } from '../patterns/topic/load-endpoint.ts'
 
@@ -70,7 +71,7 @@ export const FEATURES: readonly Feature[] = [
   entities,
   entityAdmin,
   { builtins: topicBuiltins },
-  { builtins: [...batchBuiltins, ...queueBuiltins] },
+  { builtins: [...batchBuiltins, ...queueBuiltins, leftCallsBuiltin] },
 ]
 
 export const BUILTINS = FEATURES.flatMap(({ builtins = [] }) => builtins)

@@ -55,3 +55,14 @@ export const QUEUE_TASK = defineBuiltin({
 
 /** Owner only. Ends every `queueTask` that still waits. A pool also calls it once to learn whether a worker has both. */
 export const RECALL_TASKS = defineBuiltin({ name: 'recallTasks', needs: 'own tree', args: [], isUnlimited: true })
+
+/**
+ * A pool with `maxTasks` calls it before a worker's first task, which makes the worker list the calls of its tasks. A
+ * later call returns when those have ended. Releases up to 0.7.0 lack it.
+ */
+export const AWAIT_LEFT_CALLS = defineBuiltin({
+  name: 'awaitLeftCalls',
+  needs: 'own tree',
+  args: [],
+  isUnlimited: true,
+})

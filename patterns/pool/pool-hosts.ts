@@ -55,7 +55,7 @@ export class PoolHost {
 
   /** Whether a spent worker is exiting. Its replacement starts afterwards. */
   get isRecycling(): boolean {
-    return this.workers.values().some(({ state }) => state === 'stopped')
+    return this.workers.values().some(({ state }) => state === 'retiring' || state === 'stopped')
   }
 
   /** After a failure, a hosting root starts one worker at a time until one succeeds. */

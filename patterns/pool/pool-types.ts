@@ -38,6 +38,8 @@ export interface PoolOptions<Args extends unknown[] = AnyArguments> extends Omit
    *
    * The worker finishes its tasks and exits, and then a new one starts. With a `concurrency` above 1, the new one may
    * start while the old one finishes, so up to twice `size` workers exist.
+   *
+   * Calls that its tasks have not awaited get up to `graceMs` to end. A warning names those that a stop cuts off.
    */
   readonly maxTasks?: number
   /**

@@ -1,5 +1,6 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { pollUntil } from '../../node/async/poll-until.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { ActorDied, type ActorRef, BootFailed, describeError } from '../../node/errors/errors.ts'
 import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
@@ -11,7 +12,7 @@ import { registerCaller } from '../../nursery/runtime/drain.ts'
 import type { DrainParticipant } from '../../nursery/runtime/drain-participant.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { OPEN_JOURNAL, RECALL_TASKS } from './builtins.ts'
+import { AWAIT_LEFT_CALLS, OPEN_JOURNAL, RECALL_TASKS } from './builtins.ts'
 import { MAX_AHEAD_CONCURRENCY, Pipeline } from './pipeline.ts'
 import type { PoolSettings } from './pool-settings.ts'
 
@@ -119,7 +120,7 @@ export class Worker {
   retire(): void {
     if (this.state === 'stopped') return
     this.state = 'retiring'
-    if (this.load === 0) this.scope.cancel('its pool no longer needs it')
+    if (this.load === 0) void this.#stop()
   }
 
   /** Stops using a worker that has ended or cannot be reached. */
@@ -154,6 +155,17 @@ export class Worker {
     }
   }
 
+  async #stop(): Promise<void> {
+    const { maxTasks, graceMs } = this.#settings
+    if (this.wasUsed && maxTasks < Infinity) await waitAtMost(graceMs, this.#awaitLeftCalls())
+    this.scope.cancel('its pool no longer needs it')
+  }
+
+  /** An older worker refuses this, and a death is reported elsewhere. */
+  async #awaitLeftCalls(): Promise<void> {
+    await this.scope.run(() => ask(this.portal, AWAIT_LEFT_CALLS)).catch(() => {})
+  }
+
   /** A task that is sent just as the actor stops could not be told from one that has run, so its drain waits for this. */
   async #onDraining(peer: string): Promise<void> {
     // In this actor's own drain, its last calls may still need the pool.
@@ -180,7 +192,7 @@ export class Worker {
   }
 
   async #start(nursery: Nursery, hostId: string | undefined): Promise<void> {
-    const { name, actor, concurrency } = this.#settings
+    const { name, actor, concurrency, maxTasks } = this.#settings
     markAsPool(nursery, name)
     const portal = await nursery.startActor(name, hostId === undefined ? actor : { ...actor, on: { id: hostId } })
     const process = this.#runtime.children.find(portal.id)
@@ -194,6 +206,7 @@ export class Worker {
       registerCaller(portal),
       portal.describe(),
       hostId !== undefined && concurrency <= MAX_AHEAD_CONCURRENCY && this.#openPipeline(),
+      maxTasks < Infinity && this.#awaitLeftCalls(),
     ])
     if (!isRegistered && !this.#runtime.drain.hasBegun) this.isDraining = true
     this.functions = new Set(functions.map(({ id }) => id))

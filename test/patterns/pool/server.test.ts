@@ -1,18 +1,21 @@
 import { Readable } from 'node:stream'
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import {
   BootFailed,
+  cancelScope,
   findActor,
   InvalidArgument,
   openPool,
   type Pool,
   type PoolOptions,
   readVitals,
+  sleep,
   startPool,
 } from '../../../index.ts'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
+import { awaitCall, careless, leaveCall, leaveLoop } from './fixtures/careless.ts'
 import { handleRequest, load, server, shared } from './fixtures/server.ts'
 import { chunks, count, echo, hold, obey, seen, sum, tasks, workerId } from './fixtures/tasks.ts'
 import { delayWorkers } from './support/distance.ts'
@@ -26,6 +29,7 @@ beforeAll(async () => {
   expectNothingLeft = watchLeftovers()
   mesh = await openTestMesh()
   await mesh.startActor('far', { allowSpawn: true })
+  await mesh.startActor('audit', { modules: [tasks], groups: ['audit'] })
 })
 afterAll(async () => {
   await mesh[Symbol.asyncDispose]()
@@ -37,7 +41,7 @@ beforeEach(() => {
 })
 
 async function withPool(options: Partial<PoolOptions>, body: (pool: Pool) => unknown): Promise<void> {
-  await mesh.act(() => openPool({ modules: [tasks, server], size: 1, ...options }, body))
+  await mesh.act(() => openPool({ modules: [tasks, server, careless], size: 1, ...options }, body))
 }
 
 async function untilStarted(key: unknown): Promise<void> {
@@ -81,6 +85,47 @@ describe('maxTasks', () => {
       seen.released.add('long')
       expect(new Set(await Promise.all(results)).size).toBe(3)
     })
+  })
+
+  test.each<Partial<PoolOptions>>([{ waitMs: 0 }, { size: { max: 1 } }, { on: 'far' }])(
+    'lets the calls and loops that tasks have not awaited end, with %o',
+    async (options) => {
+      using write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+      await withPool({ maxTasks: 1, graceMs: 60_000, ...options }, async (pool) => {
+        await pool.run(leaveLoop, 20, 'report')
+        const next = pool.run(echo, 1)
+        await untilStarted('report')
+        expect(seen.ended).toEqual(['count'])
+        seen.released.add('report')
+        expect(await next).toBe(1)
+      })
+      expect(String(write.mock.calls)).not.toContain('cuts off')
+    },
+  )
+
+  test('names the calls and loops that outlast the grace period', async () => {
+    using write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+    await withPool({ maxTasks: 2, graceMs: 200 }, async (pool) => {
+      await pool.run(leaveCall, 'endless')
+      await pool.run(leaveLoop, Infinity, 0)
+      expect(await pool.run(echo, 1)).toBe(1)
+    })
+    expect(String(write.mock.calls)).toMatch(/cuts off: .*#hold.*#count/)
+  })
+
+  test.each([
+    [leaveCall, true],
+    [awaitCall, false],
+  ])("at the pool's end, whether it warns of the call of %o is %s", async (task, warns) => {
+    using write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+    await withPool({ maxTasks: 5 }, async (pool) => {
+      await cancelScope(async (scope) => {
+        void untilStarted('endless').then(() => scope.cancel())
+        await pool.run(task, 'endless')
+        await sleep(Infinity)
+      })
+    })
+    expect(String(write.mock.calls).includes('cuts off')).toBe(warns)
   })
 
   test('fails no task when a replacement starts only at the second try', async () => {
