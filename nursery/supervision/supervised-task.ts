@@ -1,4 +1,5 @@
 import { containFailure } from '../../node/actor/contain-failure.ts'
+import { areaLog } from '../../node/actor/log.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
@@ -23,6 +24,8 @@ export class SupervisedTask<T> implements Supervised {
   #last: { readonly value: T } | { readonly error: unknown } | undefined
   #scope = new CancelScope()
   #run: Promise<ChildExit> | undefined
+  /** Whether the latest run has thrown. The work that it has left may still be ending. */
+  #hasThrown = false
 
   /** @param outer the nursery's scope. Only the supervisor cancels the task. */
   constructor(
@@ -56,9 +59,13 @@ export class SupervisedTask<T> implements Supervised {
 
   async stop(reason: Cancelled): Promise<void> {
     this.recorder.step('cancel', `${reason.by}: ${reason.why}`)
+    const hadThrown = this.#hasThrown
     this.#scope.cancel(reason)
     const exit = await this.#run
-    if (exit?.kind === 'abnormal') throw exit.error
+    if (exit?.kind !== 'abnormal') return
+    if (!hadThrown) throw exit.error
+    // This is no failure of the stop: a moment later, the task would have been waiting for its restart.
+    areaLog('nursery').warn(`${this.name} failed just before it was stopped: ${describeError(exit.error)}`)
   }
 
   finished(exit: ChildExit): void {
@@ -69,8 +76,10 @@ export class SupervisedTask<T> implements Supervised {
   }
 
   async #perform(scope: CancelScope): Promise<ChildExit> {
+    this.#hasThrown = false
     try {
-      const run = async (): Promise<T> => await containFailure(`the task '${this.name}'`, this.#task)
+      const run = async (): Promise<T> =>
+        await containFailure(`the task '${this.name}'`, async () => await this.#callTask())
       this.#last = { value: await scope.runIn(this.#context, run) }
       return { kind: 'normal' }
     } catch (error) {
@@ -78,6 +87,16 @@ export class SupervisedTask<T> implements Supervised {
       return isCancellationError(error, scope.reason) ? { kind: 'shutdown' } : { kind: 'abnormal', error }
     } finally {
       scope.end()
+    }
+  }
+
+  async #callTask(): Promise<T> {
+    const task = this.#task
+    try {
+      return await task()
+    } catch (error) {
+      this.#hasThrown = true
+      throw error
     }
   }
 }

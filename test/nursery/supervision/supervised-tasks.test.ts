@@ -239,6 +239,25 @@ describe('intensity', () => {
       { strategy: 'rest-for-one', maxRestarts: 10_000, backoff: { firstMs: 0 } },
     )
   })
+
+  test('a failure whose work is still ending does not fail a nursery that is cancelled meanwhile', async () => {
+    const { promise: isEnding, resolve } = Promise.withResolvers<void>()
+    const steps: string[] = []
+    await openNursery(
+      async (nursery) => {
+        const fail = () => {
+          sleep(Infinity).catch(() => resolve())
+          steps.push('failed')
+          throw new Error('early')
+        }
+        nursery.start(fail, { restart: 'permanent' })
+        await isEnding
+        nursery.cancel()
+      },
+      { strategy: 'one-for-one' },
+    )
+    expect(steps).toEqual(['failed'])
+  })
 })
 
 test.each<[NurseryOptions, string]>([
