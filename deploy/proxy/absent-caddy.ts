@@ -6,7 +6,7 @@ import { type IncomingMessage, request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { currentSignal } from '../../node/scopes/cancel-scope.ts'
 import { LOCAL_PROBE_MS, whyNoConnection } from './caddy-admin.ts'
 import type { Fault } from './proxy-report.ts'
 import { globalOption } from './users-caddyfile.ts'
@@ -48,7 +48,7 @@ export async function parseOffline(text: string): Promise<string | undefined> {
   const folder = await mkdtemp(join(tmpdir(), 'greenroom-adapt-'))
   try {
     await writeFile(join(folder, 'Caddyfile'), text)
-    const options = { cwd: folder, signal: currentScope().signal, timeout: CADDY_ADAPT_MS, maxBuffer: 2 ** 26 }
+    const options = { cwd: folder, signal: currentSignal(), timeout: CADDY_ADAPT_MS, maxBuffer: 2 ** 26 }
     await promisify(execFile)('caddy', ['adapt', '--config', 'Caddyfile'], options)
     return undefined
   } catch (error) {

@@ -7,7 +7,7 @@ import { describeError, GreenroomError, InvalidArgument } from '../../node/error
 import { codeOf } from '../../node/files/private-files.ts'
 import * as shape from '../../node/input/shapes.ts'
 import { splitHostPort } from '../../node/network/read-addresses.ts'
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { currentScope, currentSignal } from '../../node/scopes/cancel-scope.ts'
 
 /** How long `proxy --follow` waits for an answer of Caddy. @limit Internal */
 const CADDY_ANSWER_MS = 60_000
@@ -86,7 +86,7 @@ export class CaddyAdmin {
   }
 
   async #sendOnce(method: string, path: string, body?: string): Promise<{ status: number; answer: string }> {
-    const signal = AbortSignal.any([currentScope().signal, AbortSignal.timeout(CADDY_ANSWER_MS)])
+    const signal = AbortSignal.any([currentSignal(), AbortSignal.timeout(CADDY_ANSWER_MS)])
     const sent = request({ ...this.#target, method, path, signal, agent: false })
     // After the answer has begun, its stream gets the error too.
     sent.on('error', () => {}).setHeader('content-type', 'text/caddyfile')

@@ -8,7 +8,7 @@ import { LIST } from '../../durable/kind/protocol.ts'
 import { OPEN_STATUSES } from '../../durable/kind/run-state.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { currentSignal } from '../../node/scopes/cancel-scope.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { readVitals } from '../../nursery/inspect/read-vitals.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -115,7 +115,7 @@ export class RunCheck {
     const { release, startMs } = this.#context
     const deadline = performance.now() + (release.start === undefined ? scaled(LATE_WORKFLOW_MS) : startMs)
     while ((await this.#findLost(kinds)).length > 0 && next.state === 'running' && performance.now() <= deadline)
-      await delay(SERVED_POLL_MS, undefined, { signal: currentScope().signal })
+      await delay(SERVED_POLL_MS, undefined, { signal: currentSignal() })
     if (next.state !== 'running') this.rethrowWithAdvice(next.failure())
   }
 

@@ -2,7 +2,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { logLostError } from '../../node/actor/lost-errors.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { isAnyCancellationError, isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { inContextCopy } from '../../node/scopes/saved-context.ts'
 import type { Refusal, Reply } from '../kind/protocol.ts'
@@ -101,7 +101,7 @@ export class FunctionRun {
 
   /** Records an error as the call's outcome. @throws Cancelled if the call itself is cancelled */
   fail(error: unknown): void {
-    const isCancel = isAnyCancellationError(error)
+    const isCancel = isAnyCancellationError(error) || isCancellationError(error, this.#scope.reason)
     // The caller gets only the cancel. A timer's failure is reported with its attempt.
     if (this.#scope.cancelled && !isCancel && this.call.timer === undefined)
       logLostError(`${this.call.kind.name}#${this.call.name} has failed after its cancel`, error, this.#scope)

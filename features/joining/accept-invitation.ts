@@ -11,7 +11,7 @@ import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { currentSignal } from '../../node/scopes/cancel-scope.ts'
 import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 
 /**
@@ -100,7 +100,7 @@ function stayMember(mesh: string, known: Membership | undefined, error: unknown)
 async function redeemAndSave(invitation: Invitation, paths: MeshPaths, known?: Membership): Promise<Membership> {
   const { mesh, id, addresses } = invitation
   const earlier = await formerSecrets(paths, known)
-  const { secret, rotation, bans } = await redeem(invitation, await openIdentity(), currentScope().signal)
+  const { secret, rotation, bans } = await redeem(invitation, await openIdentity(), currentSignal())
   const membership = { secret, invitation: id, addresses }
   await saveMembership(paths, membership)
   // The mesh may no longer list the secrets that this machine has had. They identify its old invitations.

@@ -19,10 +19,16 @@ const tenants = new WeakMap<CancelScope, Tenant>()
 const machines = new WeakMap<CancelScope, SimulatedMachine>()
 let isShared = false
 const checkpointCounts = new WeakMap<Cancelled, number>()
+/** The reasons of the cancelled blocks that have ended. */
+const endedCancels = new WeakSet<Cancelled>()
+/** The reasons that have aborted a signal. No other cancel can have reached a library. */
+export const signalledCancels: WeakSet<Cancelled> = new WeakSet()
+let onLateWork: ((scope: CancelScope, reason: Cancelled) => void) | undefined
 
 /** One of several actors that share a process. */
 export interface Tenant {
   readonly name: string
+  readonly scope: CancelScope
   readonly startContext: SavedContext
 }
 
@@ -47,7 +53,7 @@ export interface CallRef {
  * Cancelling a scope cancels its descendants with the same reason *instance*. As in Trio, a scope recognises its own
  * cancellation by identity.
  *
- * A scope whose block has {@link end}ed without a cancel stands for its parent.
+ * A scope whose block has {@link end}ed without a cancel stands for its parent. Only its signal does not follow.
  */
 export class CancelScope extends CancelListener {
   /** The open work of the nearest nursery, to which calls and streams that begin here belong. */
@@ -120,11 +126,21 @@ export class CancelScope extends CancelListener {
   /** An `AbortSignal` view for `fetch`, timers and other libraries, made at first use. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
-      if (this.#heir !== undefined && this.#reason === undefined) return this.#heir.signal
       this.#controller = new AbortController()
-      if (this.#reason !== undefined) this.#controller.abort(this.#reason)
+      this.#abortSignal()
     }
     return this.#controller.signal
+  }
+
+  /** The signal for work that begins now. After the end of a block, it is that of the enclosing one. */
+  get signalForNewWork(): AbortSignal {
+    this.#noteNewWork()
+    return this.#isPassedOn ? this.#heir!.signalForNewWork : this.signal
+  }
+
+  /** Whether the block has ended, and has never been cancelled itself. */
+  get #isPassedOn(): boolean {
+    return this.#heir !== undefined && this.#own === undefined
   }
 
   /** Whether any code has asked for {@link signal}. */
@@ -209,6 +225,7 @@ export class CancelScope extends CancelListener {
     const { reason } = this
     if (reason === undefined) return
     checkpointCounts.set(reason, failedCheckpoints(reason) + 1)
+    this.#noteNewWork()
     await this.finalCheckpoint()
   }
 
@@ -241,6 +258,7 @@ export class CancelScope extends CancelListener {
 
   /** Detaches the scope from its parent and its listeners. Use {@link end} if the user's code has run in it. */
   close(): void {
+    if (this.#own !== undefined) endedCancels.add(this.#own)
     this.#deadline = Number.POSITIVE_INFINITY
     this.unlink()
     this.release()
@@ -251,6 +269,7 @@ export class CancelScope extends CancelListener {
    * cancelled scope stays cancelled, or the loser of a race would come back to life.
    */
   end(): void {
+    if (this.#own !== undefined) endedCancels.add(this.#own)
     this.unlink()
     this.deadline = Number.POSITIVE_INFINITY
     if (this.#reason !== undefined || this.#heir !== undefined) return
@@ -262,10 +281,10 @@ export class CancelScope extends CancelListener {
     this.#parent = heir
     this.#beside = undefined
     this.#heir = heir
-    if (this.#controller !== undefined || this.isListenedTo) this.#follow(heir)
+    if (this.isListenedTo) this.#follow(heir)
   }
 
-  /** Lets a cancel of the heir reach the listeners and the signal that are left. */
+  /** Lets a cancel of the heir reach the listeners that are left. */
   #follow(heir: CancelScope): void {
     const { reason } = heir
     if (reason !== undefined) {
@@ -278,7 +297,7 @@ export class CancelScope extends CancelListener {
       link.unlink()
       heir.link(link)
     }
-    if (this.#controller !== undefined || this.isListenedTo) heir.link(new WeakLink(this, this.#controller?.signal))
+    if (this.isListenedTo) heir.link(new WeakLink(this))
   }
 
   protected override onCancelled(reason: Cancelled): void {
@@ -289,8 +308,23 @@ export class CancelScope extends CancelListener {
 
   #markCancelled(reason: Cancelled): void {
     this.#reason = reason
-    this.#controller?.abort(reason)
+    this.#abortSignal()
   }
+
+  #abortSignal(): void {
+    if (this.#reason === undefined || this.#controller === undefined || this.#isPassedOn) return
+    signalledCancels.add(this.#reason)
+    this.#controller.abort(this.#reason)
+  }
+
+  #noteNewWork(): void {
+    if (this.#reason !== undefined && endedCancels.has(this.#reason)) onLateWork?.(this, this.#reason)
+  }
+}
+
+/** Sets the function that is told when work begins in a cancelled block that has ended. */
+export function watchLateWork(handler: typeof onLateWork): void {
+  onLateWork = handler
 }
 
 /** How many operations began after this cancel, and threw it. The number keeps rising in a loop that catches it. */
@@ -308,13 +342,16 @@ export function currentScope(): CancelScope {
 /**
  * The `AbortSignal` of the scope that the calling code runs in, for `fetch` and other libraries.
  *
+ * It aborts if that block is cancelled, and never after the block has succeeded. So for work that outlives a block,
+ * take the signal before the block.
+ *
  * @example
  * ```ts
  * await moveOnAfter(1_000, () => fetch(url, { signal: currentSignal() }))
  * ```
  */
 export function currentSignal(): AbortSignal {
-  return currentScope().signal
+  return currentScope().signalForNewWork
 }
 
 /**
@@ -339,7 +376,7 @@ export function setProcessScope(scope: CancelScope, name: string): () => void {
  */
 export function shareProcess(scope: CancelScope, name: string): void {
   isShared = true
-  tenants.set(scope, { name, startContext: new SavedContext() })
+  tenants.set(scope, { name, scope, startContext: new SavedContext() })
   const machine = machineOf()
   if (machine !== undefined) machines.set(scope, machine)
 }
@@ -375,6 +412,11 @@ export function outsideScopes<T>(body: () => T): T {
   const traced = tracing
   const scope = machineOf()?.scope
   return startContextOf().run(() => ambient.run(scope, traced === undefined ? body : () => traced.outside(body)))
+}
+
+/** The scope of the actor that the calling code runs in, if any. */
+export function actorScope(): CancelScope | undefined {
+  return tenantOf()?.scope ?? processScope
 }
 
 /** Settles like the promise, or rejects with the reason as soon as the scope is cancelled. */

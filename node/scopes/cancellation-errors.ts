@@ -1,22 +1,28 @@
-import { Cancelled } from '../errors/errors.ts'
+import { Cancelled, GreenroomError } from '../errors/errors.ts'
 import { isError } from '../errors/is-error.ts'
+import { currentScope, signalledCancels } from './cancel-scope.ts'
 
-/**
- * Whether an error only reports this cancellation: it is the reason, an `AbortError` caused by it, or an aggregate of
- * these. Never throws.
- */
+/** Node's and axios's codes for an aborted signal. Most libraries use the web's name `AbortError` instead. */
+const ABORT_CODES = new Set<unknown>(['ABORT_ERR', 'ERR_CANCELED'])
+
+/** Whether an error only reports this cancellation, by {@link isReason}, or is an aggregate of such. Never throws. */
 export function isCancellationError(error: unknown, reason: Cancelled | undefined): boolean {
   return reason !== undefined && consistsOf(error, (one) => isReason(one, reason))
 }
 
-/** Whether an error is the reason of a cancel, or an `AbortError` caused by it. */
+/**
+ * Whether an error's first cause is the reason of a cancel. Some libraries drop the reason, so an abort without a cause
+ * counts too, if this cancel has aborted a signal.
+ */
 export function isReason(error: unknown, reason: Cancelled): boolean {
-  return error === reason || (isAbort(error) && error.cause === reason)
+  const first = firstCause(error)
+  return first === reason || (isAbort(first) && signalledCancels.has(reason))
 }
 
 /** Whether an error only reports cancellations, of any scope. Such an unhandled rejection is not a failure. */
 export function isAnyCancellationError(error: unknown): boolean {
-  return consistsOf(error, (one) => (isAbort(one) ? one.cause : one) instanceof Cancelled)
+  const isAnyReason = (one: unknown): boolean => (isAbort(one) ? one.cause : one) instanceof Cancelled
+  return consistsOf(error, isAnyReason) || isCancellationError(error, currentScope().reason)
 }
 
 /** Whether an error, or every error that it aggregates, passes a test. False if inspecting the error throws. */
@@ -51,7 +57,16 @@ export function noteInterrupted(error: unknown, what: string): void {
 }
 
 function isAbort(error: unknown): error is Error {
-  return isError(error) && error.name === 'AbortError'
+  return isError(error) && (error.name === 'AbortError' || ABORT_CODES.has((error as NodeJS.ErrnoException).code))
+}
+
+/** Follows the causes up to one of our own errors, which says what it means whatever has caused it. */
+function firstCause(error: unknown): unknown {
+  // A Set iterates over later additions too, and stops cycles.
+  const chain = new Set([error])
+  for (const one of chain)
+    if (isError(one) && !(one instanceof GreenroomError) && isError(one.cause)) chain.add(one.cause)
+  return [...chain].at(-1)
 }
 
 /** The errors inside an AggregateError or a SuppressedError. */

@@ -27,9 +27,11 @@ export type CancelScopeHandle = Pick<CancelScope, 'cancel' | 'cancelled' | 'sign
  * scope that was cancelled absorbs its `Cancelled`, and all inner scopes see that same object. Each scope is one
  * object, and leaves no listener behind.
  *
- * When the body ends without a cancel, the scope's deadline is gone. Its open calls and streams, its signal, and any
- * server or timer that it has begun go on under the nearest open block, and are cancelled with that.
+ * When the body ends without a cancel, the scope's deadline is gone. Its open calls and streams, and any server or timer
+ * that it has begun, go on under the nearest open block, and are cancelled with that. Its signal never aborts.
  *
+ * - An error counts as the cancel if the `Cancelled` is its first `cause`. So does an `AbortError` or an `ERR_CANCELED`
+ *   without a cause, once the cancel has aborted a signal.
  * - A function that swallows `Cancelled` and returns counts as successful. Its scope or call returns the value.
  * - A loop that swallows every cancellation never ends. It does not starve other tasks, because a cancel point rejects
  *   only after a turn of the event loop.
@@ -94,17 +96,18 @@ export async function failAfter<T>(ms: number, body: () => T | Promise<T>): Prom
   checkMs('failAfter', ms)
   checkBody('failAfter', body)
   const outer = currentScope()
-  let scope: CancelScope | undefined
-  const result = await withDeadline(ms, () => {
-    scope = currentScope()
-    return body()
-  }).catch((error: unknown) => {
-    // An outer scope must receive its own cancellation unwrapped.
-    if (scope?.ownReason === undefined || isCancellationError(error, outer.reason)) throw error
-    throw new DeadlineExceeded(ms, scope.ownReason.during, { cause: error })
+  const { value } = await withDeadline(ms, async () => {
+    const scope = currentScope()
+    try {
+      return await body()
+    } catch (error) {
+      const reason = scope.ownReason
+      // An outer scope must receive its own cancellation unwrapped.
+      if (reason === undefined || isCancellationError(error, outer.reason)) throw error
+      throw new DeadlineExceeded(ms, reason.during, error === reason ? undefined : { cause: error })
+    }
   })
-  if (result.cancelled) throw new DeadlineExceeded(ms, scope?.ownReason?.during)
-  return result.value
+  return value as T
 }
 
 /**

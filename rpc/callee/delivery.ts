@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, Stream } from '@libp2p/interface'
 import { pollUntil } from '../../node/async/poll-until.ts'
 import { ping, socketOf } from '../../node/network/libp2p-internals/connection-fields.ts'
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { currentSignal } from '../../node/scopes/cancel-scope.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from '../wire/protocol.ts'
 
 const POLL_MS = 5
@@ -19,7 +19,7 @@ export async function untilDelivered(connection: Connection): Promise<void> {
   // A subscription may fill its stream again, so each stream has to be empty only once.
   let unsent = connection.streams.filter(carriesReplies)
   // The last replies may not have reached their streams yet.
-  await delay(POLL_MS, undefined, { signal: currentScope().signal })
+  await delay(POLL_MS, undefined, { signal: currentSignal() })
   await pollWhileOpen(() => {
     unsent = unsent.filter(hasUnsentBytes)
     return unsent.length === 0

@@ -14,7 +14,8 @@ import { ProcessMeter } from '../../node/actor/process-meter.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import type { NetworkOptions } from '../../node/network/network-options.ts'
 import { type Network, startNetwork } from '../../node/network/network.ts'
-import { type CancelScope, setProcessScope, shareProcess } from '../../node/scopes/cancel-scope.ts'
+import { type CancelScope, setProcessScope, shareProcess, watchLateWork } from '../../node/scopes/cancel-scope.ts'
+import { warnOfLateWork } from '../../node/actor/detach.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
 import { serveInstances } from '../../rpc/functions/exposed.ts'
@@ -117,6 +118,7 @@ export function createActor(boot: Boot, network: Network): LocalActor {
   for (const hook of hooks) Object.assign(actor, hook.actor)
   if (options.sharesProcess === true) shareProcess(scope, name)
   else teardown.add(setProcessScope(scope, name))
+  watchLateWork(warnOfLateWork)
   teardown.add(becomeActor(actor, scope))
   const events = new ActorEvents(self)
   const observation = new Observation(events, nameLogs(name, self.id, scope))

@@ -1,6 +1,6 @@
 // What a block leaves behind belongs to the enclosing one.
 import { describe, expect, test } from 'vitest'
-import { cancelScope, currentSignal, failAfter, moveOnAfter, shield, sleep } from '../../../index.ts'
+import { cancelScope, currentSignal, failAfter, moveOnAfter, openNursery, shield, sleep } from '../../../index.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { now } from '../../../node/scopes/clock.ts'
 import {
@@ -31,7 +31,7 @@ expectNothingLeft()
 const here = useDeskMesh()
 
 describe.each(blocks)('after %s has ended', (_, block) => {
-  test('its streams, contexts, sleeps and signal have no deadline, and are cancelled with the enclosing block', async () => {
+  test('its streams, contexts and sleeps have no deadline, and are cancelled with the enclosing block, but not its signal', async () => {
     await here.mesh.act(() =>
       cancelScope(async (enclosing) => {
         const left = await block(async () => ({
@@ -43,7 +43,7 @@ describe.each(blocks)('after %s has ended', (_, block) => {
         await begun('stream', 'context')
         expect([...deadlines.values()].map((read) => read())).toEqual([Infinity, Infinity])
         enclosing.cancel()
-        expect(left.signal.aborted).toBe(true)
+        expect(left.signal.aborted).toBe(false)
         expect(await failureOf(left.sleeping)).toMatchObject({ code: 'CANCELLED' })
       }),
     )
@@ -91,7 +91,7 @@ test("a stream's own timeout still reaches its producer", async () => {
   })
 })
 
-test('what a served call leaves behind has no deadline, and is cancelled with its actor', async () => {
+test('what a served call leaves behind has no deadline, and its signal never aborts', async () => {
   const porter = await here.mesh.startActor('porter', { modules: [desk] })
   await porter.portal.with({ timeoutMs: MINUTE }).run(leaveBehind, 'w', 'clerk')
   gate('w timer').resolve()
@@ -99,9 +99,35 @@ test('what a served call leaves behind has no deadline, and is cancelled with it
   expect(deadlines.get('w')!()).toBe(Infinity)
   gate('w').resolve()
   await eventually('the call has ended', () => finished.has('w'))
-  expect(deadlines.get('w signal')!()).toBe(Infinity)
   await porter.leave()
-  expect(deadlines.get('w signal')!()).toBe(0)
+  expect(deadlines.get('w signal')!()).toBe(Infinity)
+})
+
+test('a shield that has kept a cancel away does not abort its signal at its end', async () => {
+  const { value } = await cancelScope(async (scope) => {
+    scope.cancel()
+    return await shield(MINUTE, () => ({ signal: currentSignal(), sleeping: failureOf(sleep(Infinity)) }))
+  })
+  expect(await value!.sleeping).toMatchObject({ code: 'CANCELLED' })
+  expect(value!.signal.aborted).toBe(false)
+})
+
+test("a handle's signal is its block's own, also if it is first taken after the end", async () => {
+  await here.mesh.act(() =>
+    cancelScope(async (enclosing) => {
+      const { value: handle } = await cancelScope((scope) => scope)
+      const nursery = await openNursery((opened) => opened)
+      const signals = [handle!.signal, nursery.signal]
+      enclosing.cancel()
+      expect(signals.map(({ aborted }) => aborted)).toEqual([false, false])
+    }),
+  )
+})
+
+test('the handle of a block that has ended still aborts its signal', async () => {
+  const { value } = await cancelScope((scope) => ({ scope, signal: currentSignal() }))
+  value!.scope.cancel()
+  expect(value!.signal.aborted).toBe(true)
 })
 
 test('code in a block that was cancelled stays cancelled', async () => {
