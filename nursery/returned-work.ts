@@ -1,8 +1,8 @@
 import { types } from 'node:util'
 import { isObject } from '../node/errors/is-error.ts'
 import { dependenciesOf, OpenCall, type OpenWork } from '../node/scopes/open-work.ts'
-import { StreamUsage, usageOf } from '../rpc/streams/stream-usage.ts'
-import { Subscriber } from '../rpc/streams/subscriber.ts'
+import { StreamReader } from '../rpc/streams/stream-reader.ts'
+import { StreamUsage } from '../rpc/streams/stream-usage.ts'
 
 /** Objects of a returned value that a nursery searches for calls and streams, the outermost first. @limit Internal */
 const MAX_SEARCHED_OBJECTS = 20_000
@@ -67,5 +67,5 @@ function fieldsOf(object: object): readonly unknown[] {
 
 function isForeignStream(object: object): boolean {
   const isStream = Symbol.asyncIterator in object || '@@observable' in object
-  return isStream && usageOf(object) === undefined && !(object instanceof Subscriber)
+  return isStream && !(object instanceof StreamReader)
 }

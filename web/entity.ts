@@ -153,7 +153,7 @@ export class PageEntity<State> implements WebEntity<State> {
     }
     scope.translate(followKey(this.#parts, { kind, name, key, onValue }, scope)).catch(async (error: Error) => {
       if (session.scope.cancelled || reading.cancelled) await reader.return()
-      else reader.fail(error)
+      else reader.abort(error)
     })
     return reader
   }

@@ -64,7 +64,7 @@ export async function subscribe(
   scope.translate(keepReceiving()).catch(async (error: Error) => {
     subscribed.reject(error)
     if (session.scope.cancelled || reading.cancelled) await reader.return()
-    else reader.fail(error)
+    else reader.abort(error)
   })
   await subscribed.promise
   return reader

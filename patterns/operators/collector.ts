@@ -1,7 +1,8 @@
 import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { Fifo } from '../../node/async/fifo.ts'
+import type { Next } from '../../rpc/streams/stream-reader.ts'
 import type { Source } from './open-source.ts'
-import { type Input, type Next, Operator } from './operator.ts'
+import { type Input, Operator } from './operator.ts'
 
 export interface CollectorSettings<T, R> {
   /** Items that make a result. The sources are read only while fewer are waiting. */
@@ -28,14 +29,14 @@ export class Collector<T, R> extends Operator<T, R> {
     this.#settings = settings
   }
 
-  protected take(): Next<R> | undefined {
+  protected override takeReady(): Next<R> | undefined {
     const items =
       this.#full.shift() ?? (this.#items.length > 0 && (this.#isDue || this.isEnding) ? this.#cut() : undefined)
     return items === undefined ? undefined : { done: false, value: this.#settings.toResult(items) }
   }
 
   protected advance(): void {
-    this.deliver()
+    this.wake()
     if (this.#full.size === 0) this.#resume()
   }
 
@@ -46,7 +47,7 @@ export class Collector<T, R> extends Operator<T, R> {
   protected onEnd(): undefined {
     stopTimer(this.#timer)
     this.#resume()
-    this.deliver()
+    this.wake()
   }
 
   protected dropResults(): void {

@@ -1,8 +1,9 @@
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import { checkBody } from '../../node/scopes/timeouts.ts'
+import type { Next } from '../../rpc/streams/stream-reader.ts'
 import { checkSource, type Source } from './open-source.ts'
-import { type Input, type Next, Operator } from './operator.ts'
+import { type Input, Operator } from './operator.ts'
 
 /** Options for {@link mapConcurrent}. */
 export interface MapConcurrentOptions {
@@ -75,7 +76,7 @@ export class ConcurrentMap<T, R> extends Operator<T, R> {
   }
 
   protected onStart(): void {
-    this.#cleanUp = this.#settings.onStart?.(this.abort)
+    this.#cleanUp = this.#settings.onStart?.(this.interrupt)
   }
 
   protected async onEnd(): Promise<void> {
@@ -92,7 +93,7 @@ export class ConcurrentMap<T, R> extends Operator<T, R> {
     return this.inputs[0]!
   }
 
-  protected take(): Next<R> | undefined {
+  protected override takeReady(): Next<R> | undefined {
     if (!this.#results.has(this.#delivered)) return undefined
     const value = this.#results.get(this.#delivered) as R
     this.#results.delete(this.#delivered++)
@@ -100,7 +101,7 @@ export class ConcurrentMap<T, R> extends Operator<T, R> {
   }
 
   protected advance(): void {
-    this.deliver()
+    this.wake()
     if (this.#mayRead()) this.runInScope(this.#fill)
     if (this.#running > 0) return
     if (this.isEnding) this.#idle.resolve()

@@ -4,14 +4,10 @@ import { noteBlockEnd } from '../../node/scopes/block-ends.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { dependOn, WorkList } from '../../node/scopes/open-work.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
-import { Fifo } from '../../node/async/fifo.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
-import { addObservableInterop } from '../../rpc/streams/observable.ts'
 import { returnMsOf } from '../../rpc/streams/stream-sources.ts'
-import { StreamUsage } from '../../rpc/streams/stream-usage.ts'
+import { DONE, type Next, StreamReader } from '../../rpc/streams/stream-reader.ts'
 import { isClosingError, openSource, type Source, type SourceReader } from './open-source.ts'
-
-export type Next<R> = IteratorResult<R, undefined>
 
 /** An open source. The subclass that reads it keeps the state up to date. */
 export interface Input<T> {
@@ -21,31 +17,13 @@ export interface Input<T> {
   state: 'idle' | 'reading' | 'failed' | 'done'
 }
 
-/** A pending `next()`. */
-interface Consumer<R> {
-  readonly scope: CancelScope
-  readonly resolve: (next: Next<R> | Promise<Next<R>>) => void
-  unlink?: () => void
-}
-
-/**
- * The start and shutdown of a stream operator. It works in a cancel scope below the one that created it.
- *
- * It is not a generator, because `return()` must cancel the work even while a `next()` is pending.
- */
-export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefined>, AsyncDisposable {
-  static {
-    addObservableInterop(this.prototype)
-  }
-
+/** The start and shutdown of a stream operator. It works in a cancel scope below the one that created it. */
+export abstract class Operator<T, R> extends StreamReader<R> {
   protected readonly inputs: Input<T>[] = []
   protected isEnding = false
   readonly #sources: readonly Source<T>[]
-  readonly #parent = currentScope()
   readonly #context = new SavedContext()
   readonly #ended = Promise.withResolvers<void>()
-  readonly #consumers = new Fifo<Consumer<R>>()
-  readonly #usage: StreamUsage
   #scope: CancelScope | undefined
   #unlink: (() => void) | undefined
   #hasShutDown = false
@@ -53,14 +31,12 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
 
   /** @param verb the function that has made it, for errors and warnings */
   constructor(verb: string, sources: readonly Source<T>[]) {
+    super({ what: `the stream of ${verb}`, scope: currentScope() })
     this.#sources = sources
-    this.#usage = new StreamUsage(this, `the stream of ${verb}`, this.#parent, async () => await this.#closeUnread())
     dependOn(this, sources)
   }
 
-  /** Removes and returns the next result, if it is ready. */
-  protected abstract take(): Next<R> | undefined
-  /** Calls {@link deliver}, and reads on if there is room. Runs after each `next()`. */
+  /** Calls {@link wake}, and reads on if there is room. Runs after each `next()`. */
   protected abstract advance(): void
   /** Runs in the operator's scope, once the sources are open. */
   protected abstract onStart(): void
@@ -68,37 +44,25 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
   protected abstract onEnd(): Promise<void> | undefined
   protected abstract dropResults(): void
 
-  /** Returns the next result. A cancel point, with the rules of `RemoteStream.next`. */
-  next(): Promise<Next<R>> {
+  override next(): Promise<Next<R>> {
     this.#start()
-    const reader = currentScope()
-    if (reader.cancelled && !this.#endsWithRead()) return reader.checkpoint() as Promise<never>
-    if (reader.cancelled) this.#onLoopCancelled(reader.reason!)
-    const next = this.isAwaited ? undefined : this.take()
-    const result =
-      next === undefined ? new Promise<Next<R>>((resolve) => this.#wait(reader, resolve)) : Promise.resolve(next)
+    const result = super.next()
     this.advance()
     return result
   }
 
-  /** Cancels the work in progress, waits for it and closes the sources. Rejects if the clean-up of one throws. */
-  async return(): Promise<Next<R>> {
+  /** The end comes after the last result. */
+  protected pull(): Promise<Next<R>> | undefined {
+    return this.isEnding ? this.#last() : undefined
+  }
+
+  protected override async stopSource(_reason: Cancelled, isReturn: boolean): Promise<void> {
     this.#start()
-    this.#usage.onReturn()
     this.dropResults()
-    this.#failure = undefined
+    // The consumer has not asked for the item that has failed.
+    if (isReturn) this.#failure = undefined
     this.end('the consumer left the stream')
-    await this.#throwFailure()
-    return { done: true, value: undefined }
-  }
-
-  [Symbol.asyncIterator](): this {
-    this.#usage.isLoop = true
-    return this
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.return()
+    await this.#last()
   }
 
   /** Available from {@link onStart} on. */
@@ -111,59 +75,11 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
     return this.scope.runIn(this.#context, body)
   }
 
-  /** Whether a `next()` is pending. */
-  protected get isAwaited(): boolean {
-    return this.#consumers.size > 0
-  }
-
-  /** Hands the ready results, and then the end, to the pending `next()` calls in their order. */
-  protected deliver(): void {
-    while (this.isAwaited) {
-      const next = this.take()
-      if (next === undefined && !this.isEnding) return
-      const { scope, resolve, unlink } = this.#consumers.shift()!
-      unlink?.()
-      this.#usage.waiting -= 1
-      // The delay lets a `return()` that has caused the end get the error of the clean-up.
-      resolve(next ?? Promise.resolve().then(() => scope.run(() => this.#last())))
-    }
-  }
-
-  /** Whether the cancel of a read ends the whole stream. */
-  #endsWithRead(): boolean {
-    return this.#usage.isLoop || this.#parent.cancelled
-  }
-
-  #wait(reader: CancelScope, resolve: Consumer<R>['resolve']): void {
-    const consumer: Consumer<R> = { scope: reader, resolve }
-    this.#consumers.push(consumer)
-    this.#usage.waiting += 1
-    if (reader.cancelled) return
-    consumer.unlink = reader.onCancel((reason) => {
-      if (this.#endsWithRead()) return this.#onLoopCancelled(reason)
-      this.#consumers.remove(consumer)
-      this.#usage.waiting -= 1
-      resolve(Promise.reject(reason))
-    })
-  }
-
-  #onLoopCancelled(reason: Cancelled): void {
-    if (!this.isEnding) this.#usage.onLoopCancelled(reason)
-    this.abort(reason)
-  }
-
-  /** Unlike `return()`, this keeps an error that no read has thrown. */
-  async #closeUnread(): Promise<void> {
-    this.dropResults()
-    this.end('its nursery has ended')
-    await this.#throwFailure()
-  }
-
   #start(): void {
     if (this.#scope !== undefined) return
-    const scope = new CancelScope(this.#parent)
+    const scope = new CancelScope(this.usage.scope)
     this.#scope = scope
-    scope.work?.add(this.#usage)
+    scope.work?.add(this.usage)
     // Its calls stay with it if a nursery returns it.
     if (scope.work !== undefined) scope.work = new WorkList(scope.work)
     const attempt = (step: () => unknown): void => {
@@ -176,7 +92,7 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
     // All are opened even if one fails, because only an open source can be closed.
     for (const source of this.#sources)
       attempt(() => this.inputs.push({ reader: openSource(source), returnMs: returnMsOf(source), state: 'idle' }))
-    this.#unlink = scope.onCancel(this.abort)
+    this.#unlink = scope.onCancel(this.interrupt)
     if (this.#failure === undefined && !this.isEnding) attempt(() => this.onStart())
     if (this.#failure !== undefined) this.end('its stream could not start')
   }
@@ -184,18 +100,13 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
   /** Keeps the first error for the consumer, unless it only results from the shutdown. */
   protected noteError(error: unknown): void {
     if (this.isEnding && isClosingError(error, this.scope)) return
-    if (this.#hasShutDown) logLostError(`a source of ${this.#usage.what} has failed after it was closed`, error)
+    if (this.#hasShutDown) logLostError(`a source of ${this.usage.what} has failed after it was closed`, error)
     else this.#failure ??= { error }
   }
 
   /** Ends with an error at once, without the results that are ready. */
-  protected readonly abort = (error: unknown): void => {
-    if (this.isEnding) return
-    this.dropResults()
-    this.noteError(error)
-    this.#usage.failReads(error)
-    this.#usage.isEnding = true
-    this.end('the consumer was cancelled')
+  protected readonly interrupt = (error: unknown): void => {
+    if (!this.isEnding) this.abort(error)
   }
 
   /** @param cancelFor why the work in progress is cancelled; none if it has finished */
@@ -206,20 +117,11 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
     this.#ended.resolve(this.#shutDown())
   }
 
-  /** The result of a read after the last item. */
+  /** Waits for the shutdown, and throws the failure, if any. */
   async #last(): Promise<Next<R>> {
-    await this.#throwFailure()
-    this.#usage.assertOpen()
-    return { done: true, value: undefined }
-  }
-
-  /** Waits for the shutdown. Throws the failure once, as a generator does. */
-  async #throwFailure(): Promise<void> {
     await this.#ended.promise
-    this.#usage.finish()
-    const failure = this.#failure
-    this.#failure = undefined
-    if (failure !== undefined) throw failure.error
+    if (this.#failure !== undefined) throw this.#failure.error
+    return DONE
   }
 
   async #shutDown(): Promise<void> {
@@ -230,8 +132,7 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
     this.scope.end()
     this.scope.work?.passOn()
     noteBlockEnd(this.scope, this.#failure?.error)
-    if (this.#usage.isEnding) this.#usage.finish()
-    else this.#usage.onFailure(this.#failure?.error)
+    if (!this.usage.isEnding) this.usage.onFailure(this.#failure?.error)
   }
 
   async #close({ reader, returnMs, state }: Input<T>): Promise<void> {

@@ -1,10 +1,7 @@
-import { isOwnFailure, logLostError } from '../../node/actor/lost-errors.ts'
-import { Cancelled, DeadlineExceeded, GreenroomError } from '../../node/errors/errors.ts'
-import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
-import { type FanOut, fanOut, type SubscribeOptions, type Subscription } from '../streams/fan-out.ts'
-import { warnOfJson } from '../streams/warn-of-json.ts'
-import { addObservableInterop } from '../streams/observable.ts'
-import { StreamUsage } from '../streams/stream-usage.ts'
+import { Cancelled, GreenroomError } from '../../node/errors/errors.ts'
+import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { DONE, type Next } from '../streams/stream-reader.ts'
+import { CallStream } from './call-stream.ts'
 import { wasRefused } from './refusals.ts'
 import type { RemoteStream } from './remote-stream.ts'
 
@@ -22,117 +19,68 @@ interface Attempt<T> {
   readonly stream: RemoteStream<T>
   /** Resolves with `undefined` when the call has ended. */
   readonly next: Promise<Attempt<T> | undefined>
-  failure?: { readonly error: unknown }
 }
 
-const DONE = { done: true, value: undefined } as const
-
 /** The values of an `async function*` whose actor is chosen later, by a pool or a service. */
-export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, AsyncDisposable {
-  static {
-    addObservableInterop(this.prototype)
-  }
-
+export class DeferredStream<T> extends CallStream<T> {
   readonly #call: DeferredCall
-  readonly #usage: StreamUsage
   #upcoming = Promise.withResolvers<Attempt<T> | undefined>()
   /** The attempt to read next. */
   #attempt = this.#upcoming.promise
   /** That attempt, once it has begun. */
   #current: Attempt<T> | undefined
-  /** The attempt that was read last. */
-  #previous: Attempt<T> | undefined
+  /** The failure of the attempt that was read last. */
+  #failure: { readonly error: unknown } | undefined
   #latest: RemoteStream<T> | undefined
-  /** The cancel reason if the consumer left early, which is not a failure. */
-  #left: Cancelled | undefined
-  #isDone = false
-  #shared: FanOut<T> | undefined
 
   /** @param what names the stream in errors and warnings */
   constructor(what: string, start: (attempt: StreamAttempt<T>) => DeferredCall) {
     const scope = currentScope()
-    this.#usage = new StreamUsage(this, what, scope, async () => await this.return())
+    // A signal's reason can be any value, and stays as a cancel does.
+    super({ what, scope, repeats: (failure) => !(failure instanceof GreenroomError) })
     this.#call = start(async (stream) => await this.#follow(stream))
-    scope.work?.add(this.#usage)
-    const ended = this.#call.outcome.then(
-      () => this.#usage.finish(),
-      (error: unknown) => this.#usage.onFailure(error),
+    scope.work?.add(this.usage)
+    const ended = this.outcome.then(
+      () => this.usage.finish(),
+      (error: unknown) => this.usage.onFailure(error),
     )
     void ended.then(() => this.#upcoming.resolve(undefined))
   }
 
-  /** Returns the next item. A cancel point, with the rules of `RemoteStream.next`. */
-  async next(): Promise<IteratorResult<T, undefined>> {
-    this.#usage.assertOpen()
-    if (this.#isDone) return DONE
+  protected get outcome(): Promise<unknown> {
+    return this.#call.outcome
+  }
+
+  protected override takeReady(): Next<T> | undefined {
+    return this.#current && CallStream.takeFrom(this.#current.stream)
+  }
+
+  protected async pull(): Promise<Next<T>> {
     const reader = currentScope()
-    const { isLoop } = this.#usage
-    const unlink = isLoop ? reader.onCancel((reason) => this.#leaveLoop(reason)) : undefined
-    this.#usage.waiting += 1
-    try {
-      return await this.#read(isLoop ? undefined : reader)
-    } catch (error) {
-      if (!isLoop && reader.cancelled && error === reader.reason) await reader.finalCheckpoint()
-      return this.#isDone ? DONE : await this.#fail(error)
-    } finally {
-      this.#usage.waiting -= 1
-      unlink?.()
+    for (;;) {
+      this.#current ??= await untilCancelled(reader, this.#attempt)
+      if (this.#current === undefined) return await this.#conclude()
+      const { stream, next } = this.#current
+      try {
+        const result = await stream.next()
+        if (result.done !== true) return result
+        this.#failure = undefined
+      } catch (error) {
+        if (reader.cancelled && error === reader.reason) throw error
+        this.#failure = { error }
+      }
+      this.#current = undefined
+      this.#attempt = next
     }
   }
 
-  /** Cancels the producer and waits a bounded time for it to stop. Rejects if its clean-up throws. */
-  async return(): Promise<IteratorResult<T, undefined>> {
-    const wasDone = this.#isDone
-    this.#isDone = true
-    if (!wasDone) this.#usage.onReturn()
-    this.#leave(new Cancelled('the consumer', 'it left the stream'))
+  protected override async stopSource(reason: Cancelled): Promise<void> {
+    this.#call.cancel(reason)
     // The producer's own stream has the error of its clean-up.
-    await this.#call.outcome.catch(() => {})
-    this.#usage.finish()
-    if (wasDone) return DONE
-    await this.#latest?.cancel(this.#left!).catch((error: unknown) => {
-      if (wasRefused(error)) return
-      // JavaScript drops this error if the body of the loop has thrown.
-      if (this.#usage.isLoop && isOwnFailure(error))
-        logLostError(`${this.#usage.what} has failed while it was closed`, error)
-      throw error
+    await this.outcome.catch(() => {})
+    await this.#latest?.cancel(reason).catch((error: unknown) => {
+      if (!wasRefused(error)) throw error
     })
-    return DONE
-  }
-
-  /** Resolves when the remote generator and its `finally` blocks have ended. Rejects if the generator fails. */
-  async finished(): Promise<void> {
-    this.#usage.waiting += 1
-    try {
-      await this.#call.outcome
-    } catch (error) {
-      if (error !== this.#left) throw error
-    } finally {
-      this.#usage.waiting -= 1
-      this.#usage.finish()
-    }
-  }
-
-  /** Adds a consumer that receives every item from now on. The producer is cancelled when the last one leaves. */
-  subscribe(options?: SubscribeOptions): Subscription<T> {
-    // The fan-out must outlive the first subscriber's scope.
-    this.#shared ??= outsideScopes(() => fanOut(this))
-    return this.#shared.subscribe(options)
-  }
-
-  /** Logs a warning, because the JSON of a stream has none of its items. */
-  toJSON(): unknown {
-    warnOfJson()
-    return this
-  }
-
-  [Symbol.asyncIterator](): this {
-    this.#usage.isLoop = true
-    return this
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.return()
   }
 
   async #follow(stream: RemoteStream<T>): Promise<void> {
@@ -151,52 +99,15 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
     currentScope().throwIfCancelled()
   }
 
-  /** @param reader its cancel ends only this read */
-  async #read(reader: CancelScope | undefined): Promise<IteratorResult<T, undefined>> {
-    for (;;) {
-      const attempt =
-        this.#current ?? (await (reader === undefined ? this.#attempt : untilCancelled(reader, this.#attempt)))
-      if (attempt === undefined) break
-      this.#current = attempt
-      try {
-        const step = await attempt.stream.next()
-        if (step.done !== true) return step
-      } catch (error) {
-        if (reader?.cancelled === true && error === reader.reason) throw error
-        attempt.failure ??= { error }
-      }
-      this.#previous = attempt
-      this.#current = undefined
-      this.#attempt = attempt.next
-    }
-    if (this.#previous?.failure !== undefined) throw this.#previous.failure.error
-    await this.#call.outcome
-    return DONE
-  }
-
-  #leaveLoop(reason: Cancelled): void {
-    this.#usage.onLoopCancelled(reason)
-    this.#leave(reason)
-  }
-
-  #leave(reason: Cancelled): void {
-    this.#usage.isEnding = true
-    this.#left ??= reason
-    this.#call.cancel(this.#left)
-  }
-
   /** The call's error explains a death, a timeout or a signal. A cancel says less than the stream that it has cut. */
-  async #fail(ofStream: unknown): Promise<never> {
-    this.#isDone = true
-    const error = await this.#call.outcome.then(
-      () => ofStream,
-      (ofCall: unknown) => (ofStream instanceof Cancelled || !(ofCall instanceof Cancelled) ? ofCall : ofStream),
-    )
-    this.#usage.finish()
-    // A failure is thrown once, as by a generator. A cancel, a timeout and a signal's reason stay.
-    const isFailure =
-      error instanceof GreenroomError && !(error instanceof Cancelled || error instanceof DeadlineExceeded)
-    if (!isFailure) this.#usage.failReads(error)
-    throw error
+  async #conclude(): Promise<Next<T>> {
+    const ofStream = this.#failure
+    try {
+      await this.outcome
+    } catch (ofCall) {
+      if (ofStream === undefined || ofStream.error instanceof Cancelled || !(ofCall instanceof Cancelled)) throw ofCall
+    }
+    if (ofStream !== undefined) throw ofStream.error
+    return DONE
   }
 }

@@ -28,6 +28,7 @@ export interface StartedCall extends OpenedCall {
 export class HeldContext {
   readonly #started: StartedCall
   readonly #usage: StreamUsage
+  readonly #messages: ContextStream<unknown, unknown>
   readonly #left = new Cancelled('the caller', 'it left the context')
   /** Cancelled when the function fails. */
   readonly #failed = new CancelScope()
@@ -40,6 +41,7 @@ export class HeldContext {
   constructor(started: StartedCall, usage: StreamUsage) {
     this.#started = started
     this.#usage = usage
+    this.#messages = channelStream(started.channel, async (error, isSend) => await this.#explain(error, isSend))
     void started.result.then(
       () => this.#onReturn(),
       async (error: unknown) => await this.#onFailure(error),
@@ -47,11 +49,11 @@ export class HeldContext {
   }
 
   stream(): ContextStream<unknown, unknown> {
-    const messages = channelStream(this.#started.channel, async (error, isSend) => await this.#explain(error, isSend))
     const stream: ContextStream<unknown, unknown> = {
-      send: async (value) => await this.#use(async () => await this.#send(messages, value)),
-      end: () => messages.end(),
-      [Symbol.asyncIterator]: () => this.#iterate(messages[Symbol.asyncIterator]()),
+      next: async () => await this.#use(() => this.#messages.next()),
+      send: async (value) => await this.#use(async () => await this.#send(value)),
+      end: () => this.#messages.end(),
+      [Symbol.asyncIterator]: () => this.#iterate(),
     }
     return dependOn(stream, [this.#usage.handle])
   }
@@ -96,15 +98,9 @@ export class HeldContext {
     }
   }
 
-  /** Counts a wait, so that the nursery leaves the context open. */
-  async #use<T>(wait: () => Promise<T>): Promise<T> {
+  #use<T>(wait: () => Promise<T>): Promise<T> {
     this.#usage.assertOpen()
-    this.#usage.waiting += 1
-    try {
-      return await wait()
-    } finally {
-      this.#usage.waiting -= 1
-    }
+    return this.#usage.during(wait())
   }
 
   /** A cancel point. If the function is cancelled too, or has ended, its outcome says more than the cancel. */
@@ -117,29 +113,24 @@ export class HeldContext {
     }
   }
 
-  async #send(messages: ContextStream<unknown, unknown>, value: unknown): Promise<void> {
+  async #send(value: unknown): Promise<void> {
     if (this.#hasReturned) throw functionEndedError(this.#usage.what)
-    await messages.send(value)
+    await this.#messages.send(value)
   }
 
   /** The nursery leaves the context open while a read waits, or while a loop is between two reads. */
-  #iterate(messages: AsyncIterator<unknown, undefined>): AsyncIterableIterator<unknown, undefined> {
+  #iterate(): AsyncIterableIterator<unknown, undefined> {
     const usage = this.#usage
     let isFirst = true
     const iterator: AsyncIterableIterator<unknown, undefined> = {
       next: async () => {
-        usage.assertOpen()
+        const wasFirst = isFirst
+        isFirst = false
         usage.isLoop = false
-        usage.waiting += 1
-        try {
-          const result = await messages.next()
-          if (result.done === true) return result
-          usage.isLoop = !isFirst
-          return isFirst ? noticingLoop(result.value, usage) : result
-        } finally {
-          isFirst = false
-          usage.waiting -= 1
-        }
+        const result = await this.#use(() => this.#messages.next())
+        if (result.done === true) return result
+        usage.isLoop = !wasFirst
+        return wasFirst ? noticingLoop(result.value, usage) : result
       },
       return: async () => {
         usage.isLoop = false
@@ -206,7 +197,7 @@ export class HeldContext {
 }
 
 /**
- * The result of an iterator's first read. An iterator is also the only way to take a single message, so it does not show
+ * The result of an iterator's first read. Programs also use an iterator to take a single message, so it does not show
  * a loop yet. Every loop looks at `done`, which `(await iterator.next()).value` does not.
  */
 function noticingLoop(value: unknown, usage: StreamUsage): IteratorYieldResult<unknown> {

@@ -73,10 +73,9 @@ export async function openRemoteContext(
   const dispose = async (): Promise<void> => await (await holding.catch(() => undefined))?.held.dispose()
   // Its scope stands for the context, which does not exist yet.
   const usage: StreamUsage = new StreamUsage(scope, `the context of ${functionId} in ${target.name}`, scope, dispose)
-  usage.waiting += 1
   scope.opener.work?.add(usage)
   try {
-    const { started, call, held } = await holding
+    const { started, call, held } = await usage.during(holding)
     const settled = (): void => {}
     return {
       context: dependOn(viewOf(held, started), [scope]),
@@ -86,8 +85,6 @@ export async function openRemoteContext(
   } catch (error) {
     usage.finish()
     throw error
-  } finally {
-    usage.waiting -= 1
   }
 }
 

@@ -1,18 +1,13 @@
-import { isOwnFailure, logLostError } from '../../node/actor/lost-errors.ts'
-import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied, type ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
 import { atCallSite } from '../codec/call-site.ts'
 import { isTooLarge } from '../codec/heap-budget.ts'
-import { type FanOut, fanOut, type SubscribeOptions, type Subscription } from '../streams/fan-out.ts'
-import { warnOfJson } from '../streams/warn-of-json.ts'
-import { addObservableInterop } from '../streams/observable.ts'
 import { cutError } from '../streams/stream-cut.ts'
-import { StreamUsage } from '../streams/stream-usage.ts'
+import { DONE, type Next } from '../streams/stream-reader.ts'
 import type { CallScope } from './call-scope.ts'
+import { CallStream } from './call-stream.ts'
 import type { OpenedCall } from './open-call.ts'
-
-const DONE = { done: true, value: undefined } as const
 
 /**
  * The values of an `async function*` that runs in another actor.
@@ -35,26 +30,11 @@ const DONE = { done: true, value: undefined } as const
  * - The stages of it-pipe and IxJS are generators, and JavaScript cannot leave a generator while it waits for an item.
  *   To stop a stage at such a moment, cancel the scope around it.
  */
-export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, AsyncDisposable {
-  static {
-    addObservableInterop(this.prototype)
-  }
-
+export class RemoteStream<T> extends CallStream<T> {
   readonly #opening: Promise<OpenedCall>
   readonly #producer: ActorRef
   readonly #scope: CallScope
-  readonly #usage: StreamUsage
   #opened: OpenedCall | undefined
-  #stopping: Promise<void> | undefined
-  #cancelled: Cancelled | undefined
-  /** The cancel reason if the consumer left early, which is not a failure. */
-  #left: Cancelled | undefined
-  /** The same reason, if the consumer left through `return()`. */
-  #returned: Cancelled | undefined
-  #ended = false
-  /** Whether somebody gets the producer's error from {@link finished}. */
-  #isFollowed = false
-  #shared: FanOut<T> | undefined
 
   /**
    * @param scope cancels the stream and maps its errors
@@ -67,22 +47,16 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
     scope: CallScope,
     onEnd: () => void,
   ) {
+    super({ what: `the stream of ${functionId} in ${producer.name}`, scope, isInternal: !scope.isUsers })
     this.#opening = opening
     this.#producer = producer
     this.#scope = scope
-    const what = `the stream of ${functionId} in ${producer.name}`
-    this.#usage = new StreamUsage(this, what, scope, async () => await this.return())
-    if (scope.isUsers) scope.opener.work?.add(this.#usage)
-    const unlink = scope.onCancel((reason) => {
-      this.cancel(reason).catch((error: unknown) => {
-        if (this.#usage.waiting === 0 && !this.#isFollowed) this.#logFailure(error)
-      })
-    })
-    void opening
-      .then(({ call }) => call.outcome)
+    if (scope.isUsers) scope.opener.work?.add(this.usage)
+    const unlink = scope.onCancel((reason) => this.abort(reason))
+    void this.outcome
       .then(
-        () => this.#usage.finish(),
-        (error: unknown) => (scope.isUsers ? this.#usage.onFailure(error, scope.opener) : this.#usage.finish()),
+        () => this.usage.finish(),
+        (error: unknown) => (scope.isUsers ? this.usage.onFailure(error, scope.opener) : this.usage.finish()),
       )
       .then(() => {
         unlink()
@@ -91,170 +65,40 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
   }
 
   /**
-   * Returns the next item. A cancel point. Cancelling the read leaves the stream open and loses no item, unless a loop
-   * is making the read, or the scope that has opened the stream is cancelled too.
-   *
-   * @throws GreenroomError `STREAM_CLOSED` after a loop over the stream was cancelled, or its nursery has closed it
-   * @example
-   * ```ts
-   * const stream = portal.run(count, 10)
-   * const { cancelled, value } = await moveOnAfter(15_000, () => stream.next())
-   * ```
-   */
-  next(): Promise<IteratorResult<T, undefined>> {
-    // Fast path: a queued item needs no extra promises. Nearly all items take this path.
-    const item = this.#ended ? undefined : this.#opened?.channel.takeQueued()
-    return item === undefined ? this.#nextLater() : Promise.resolve(item as IteratorResult<T, undefined>)
-  }
-
-  async #nextLater(): Promise<IteratorResult<T, undefined>> {
-    this.#usage.waiting += 1
-    try {
-      return await this.#next()
-    } catch (error) {
-      throw atCallSite(this.#scope.explain(error))
-    } finally {
-      this.#usage.waiting -= 1
-    }
-  }
-
-  async #next(): Promise<IteratorResult<T, undefined>> {
-    if (this.#cancelled !== undefined) return await this.#throwAfterStop(this.#cancelled)
-    this.#usage.assertOpen()
-    if (this.#ended) return DONE
-    const reader = currentScope()
-    try {
-      this.#opened ??= await untilCancelled(reader, this.#opening)
-      const taken = this.#opened.channel.next()
-      const result = taken instanceof Promise ? await taken : taken
-      if (!result.done) return result as IteratorResult<T, undefined>
-      await untilCancelled(reader, Promise.allSettled([this.#opened.call.outcome]))
-    } catch (error) {
-      return await this.#onReadError(error, reader)
-    }
-    return await this.#finish(this.#opened.call)
-  }
-
-  /** The items have ended. The call's outcome says whether they were all. */
-  async #finish(call: RunningCall): Promise<IteratorResult<T, undefined>> {
-    if (this.#cancelled !== undefined) return await this.#throwAfterStop(this.#cancelled)
-    if (this.#returned !== undefined) return DONE
-    this.#ended = true
-    this.#usage.finish()
-    await call.outcome
-    return DONE
-  }
-
-  async #onReadError(error: unknown, reader: CancelScope): Promise<IteratorResult<T, undefined>> {
-    if (this.#cancelled !== undefined) return await this.#throwAfterStop(this.#cancelled)
-    // Another reader called `return()`. Finish as a local generator would.
-    if (this.#returned !== undefined && error === this.#returned) return DONE
-    if (error instanceof Cancelled) {
-      if (error !== reader.reason || this.#usage.isLoop) return await this.#leave(error)
-      // A loop that catches the cancel must not starve the event loop.
-      await reader.finalCheckpoint()
-    }
-    this.#usage.finish()
-    if (this.#opened === undefined) throw error
-    return await this.#throwCut(this.#opened.call, error)
-  }
-
-  /** Closes the stream of a cancelled loop. */
-  async #leave(reason: Cancelled): Promise<never> {
-    this.#left ??= reason
-    this.#usage.onLoopCancelled(reason)
-    return await this.#throwAfterStop(reason)
-  }
-
-  /** Cancels the producer and waits a bounded time for it to stop. Rejects if it has failed, or its clean-up throws. */
-  async return(): Promise<IteratorResult<T, undefined>> {
-    if (this.#ended) {
-      // The code that has stopped the stream reports the error.
-      await this.#stopping?.catch(() => {})
-      return DONE
-    }
-    this.#usage.onReturn()
-    this.#left ??= new Cancelled('the consumer', 'it left the stream')
-    this.#returned = this.#left
-    try {
-      await this.#stopOnce(this.#left)
-    } catch (error) {
-      // JavaScript drops this error if the body of the loop has thrown.
-      if (this.#usage.isLoop) this.#logFailure(error)
-      throw error
-    }
-    return DONE
-  }
-
-  /**
-   * Adds a consumer that receives every item from now on. It uses a {@link fanOut} with the default buffer. The
-   * producer is cancelled when the last subscriber leaves.
-   *
-   * @throws InvalidArgument if the last subscriber has already left
-   * @example
-   * ```ts
-   * const stream = portal.run(count, 10)
-   * const [sum, list] = [stream.subscribe(), stream.subscribe()]
-   * ```
-   */
-  subscribe(options?: SubscribeOptions): Subscription<T> {
-    // The fan-out must outlive the first subscriber's scope.
-    this.#shared ??= outsideScopes(() => fanOut(this))
-    return this.#shared.subscribe(options)
-  }
-
-  /** Logs a warning, because the JSON of a stream has none of its items. */
-  toJSON(): unknown {
-    warnOfJson()
-    return this
-  }
-
-  [Symbol.asyncIterator](): this {
-    this.#usage.isLoop = true
-    return this
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.return()
-  }
-
-  /** Resolves when the remote generator and its `finally` blocks have ended. Rejects if the generator fails. */
-  async finished(): Promise<void> {
-    this.#isFollowed = true
-    this.#usage.waiting += 1
-    try {
-      const { call } = await this.#opening
-      await call.outcome
-    } catch (error) {
-      if (error !== this.#left) throw atCallSite(this.#scope.explain(error))
-    } finally {
-      this.#usage.waiting -= 1
-      this.#usage.finish()
-    }
-  }
-
-  /**
    * Cancels the producer and waits a bounded time for it to stop. Later reads throw the reason. Rejects if the
    * producer's clean-up throws.
    */
   async cancel(reason: Cancelled): Promise<void> {
-    if (!this.#ended) this.#cancelled = reason
-    await this.#stopOnce(reason)
+    await this.closeAs(reason)
   }
 
-  async #stopOnce(reason: Cancelled): Promise<void> {
-    this.#ended = true
-    this.#usage.isEnding = true
-    this.#stopping ??= this.#stop(reason).finally(() => this.#usage.finish())
-    await this.#stopping
+  protected get outcome(): Promise<unknown> {
+    return this.#opening.then(({ call }) => call.outcome)
   }
 
-  #logFailure(error: unknown): void {
-    if (this.#scope.isUsers && isOwnFailure(error))
-      logLostError(`${this.#usage.what} has failed while it was closed`, error, this.#scope.opener)
+  protected override takeReady(): Next<T> | undefined {
+    return this.#opened?.channel.takeQueued() as Next<T> | undefined
   }
 
-  async #stop(reason: Cancelled): Promise<void> {
+  protected async pull(): Promise<Next<T>> {
+    const reader = currentScope()
+    this.#opened ??= await untilCancelled(reader, this.#opening)
+    const { call, channel } = this.#opened
+    try {
+      // A page loses its scope at an `await`.
+      const result = await reader.run(() => channel.next())
+      if (result.done !== true) return result as Next<T>
+    } catch (error) {
+      if (error instanceof Cancelled || this.usage.isEnding) throw error
+      return await this.#throwCut(call, error)
+    }
+    // The items have ended. The call's outcome says whether they were all.
+    await call.outcome
+    return DONE
+  }
+
+  protected override async stopSource(reason: Cancelled): Promise<void> {
+    // A call that has not opened has nothing to stop.
     const opened = await this.#opening.catch(() => undefined)
     if (opened === undefined) return
     opened.call.cancel(reason)
@@ -269,14 +113,12 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
     }
   }
 
-  async #throwAfterStop(reason: Cancelled): Promise<never> {
-    await this.#stopOnce(reason)
-    throw reason
+  protected override explain(error: unknown): unknown {
+    return atCallSite(this.#scope.explain(error))
   }
 
   /** The outcome of the call, when there is one, explains a broken stream better than the stream can. */
   async #throwCut(call: RunningCall, cause: unknown): Promise<never> {
-    this.#ended = true
     const cut = new Cancelled('the consumer', 'the stream was cut')
     call.cancel(cut, true)
     try {

@@ -3,10 +3,23 @@ import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { atCallSite } from '../codec/call-site.ts'
 import { servedContexts } from '../functions/module-schemas.ts'
 import type { Channel } from './channel.ts'
+import { type Next, StreamReader } from './stream-reader.ts'
 import { closedError } from './stream-usage.ts'
 
 /** A context's two-way stream. Each side iterates over the values that the other sends. */
 export interface ContextStream<Send, Receive> extends AsyncIterable<Receive, undefined> {
+  /**
+   * Returns the next message, or `done` once the other side has ended its sending. A cancel point. No cancelled read or
+   * loop closes a context or loses a message, and neither does a `break`.
+   *
+   * @throws the function's error, at each read
+   * @example
+   * ```ts
+   * await using seat = await portal.openContext(ticker, 3)
+   * const { value } = await failAfter(1_000, () => seat.stream().next())
+   * ```
+   */
+  next(): Promise<IteratorResult<Receive, undefined>>
   /**
    * Sends a value and resolves when there is room for the next. Several tasks may send concurrently; each task's values
    * arrive in order.
@@ -47,6 +60,7 @@ export function calleeContext(channel: Channel): Context {
     begun = true
     channel.started(value)
   }
+  let stream: ContextStream<unknown, unknown> | undefined
   const context: Context = {
     started: (value) => {
       if (begun) throw new InvalidArgument('the context has started already: call started() once, before stream()')
@@ -54,10 +68,11 @@ export function calleeContext(channel: Channel): Context {
     },
     stream: () => {
       if (!begun) begin(undefined)
-      return channelStream(channel, async (error, isSend) => {
+      stream ??= channelStream(channel, async (error, isSend) => {
         const isLate = isSend && error instanceof ProtocolError && channel.hasEndedSending
         return await Promise.resolve(isLate ? functionEndedError('this context') : error)
       })
+      return stream
     },
   }
   servedContexts.add(context)
@@ -65,7 +80,7 @@ export function calleeContext(channel: Channel): Context {
 }
 
 /**
- * Wraps a channel as a context stream.
+ * Wraps a channel as a context stream. It stays open, because its iterators keep loops and `return()` from its reader.
  *
  * @param explain may replace the channel's error with a more informative one
  */
@@ -73,14 +88,10 @@ export function channelStream<Send, Receive>(
   channel: Channel,
   explain: (error: unknown, isSend: boolean) => Promise<unknown>,
 ): ContextStream<Send, Receive> {
-  const take = async (): Promise<IteratorResult<unknown, undefined>> => {
-    try {
-      return await channel.next()
-    } catch (error) {
-      throw atCallSite(await explain(error, false))
-    }
-  }
+  const reader = new MessageReader<Receive>(channel, async (error) => atCallSite(await explain(error, false)))
+  const next = (): Promise<Next<Receive>> => reader.next()
   return {
+    next,
     send: async (value) => {
       try {
         await channel.send(value)
@@ -91,12 +102,31 @@ export function channelStream<Send, Receive>(
     end: () => channel.end(),
     // A generator would keep each message in memory until the next is asked for.
     [Symbol.asyncIterator]: (): AsyncIterableIterator<Receive, undefined> => ({
-      next: take as () => Promise<IteratorResult<Receive, undefined>>,
+      next,
       return: async () => await Promise.resolve({ done: true, value: undefined }),
       [Symbol.asyncIterator]() {
         return this
       },
     }),
+  }
+}
+
+class MessageReader<T> extends StreamReader<T> {
+  readonly #channel: Channel
+  protected override readonly explain: (error: unknown) => Promise<unknown>
+
+  constructor(channel: Channel, explain: (error: unknown) => Promise<unknown>) {
+    super({ what: 'the stream of a context', scope: new CancelScope(), repeats: () => true })
+    this.#channel = channel
+    this.explain = explain
+  }
+
+  protected override takeReady(): Next<T> | undefined {
+    return this.#channel.takeQueued() as Next<T> | undefined
+  }
+
+  protected async pull(): Promise<Next<T>> {
+    return (await this.#channel.next()) as Next<T>
   }
 }
 

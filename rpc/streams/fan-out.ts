@@ -5,7 +5,7 @@ import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { Cancelled, InvalidArgument, Lagged, LimitExceeded } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
-import { usageOf } from './stream-usage.ts'
+import { StreamReader } from './stream-reader.ts'
 import { Subscriber } from './subscriber.ts'
 
 /** Default number of items buffered for slow subscribers. */
@@ -153,8 +153,8 @@ class BufferedFanOut<T> implements FanOut<T> {
       onLag === 'wait',
     )
     this.#subscribers.add(subscriber)
-    const usage = usageOf(this.#source)
-    if (usage !== undefined) usage.isLoop = true
+    // The stream's nursery then knows that it is being read.
+    if (this.#source instanceof StreamReader) this.#iterator ??= this.#source[Symbol.asyncIterator]()
     if (subscriber.holdsUp) this.#holders += 1
     return dependOn(subscriber, [this])
   }
@@ -177,8 +177,9 @@ class BufferedFanOut<T> implements FanOut<T> {
       return { done: false, value }
     }
     if (this.#ending === undefined) return undefined
-    // The error is thrown only once, as with generators.
-    if (this.#subscribers.delete(subscriber) && 'error' in this.#ending) throw this.#ending.error
+    // A failure is thrown only once, as with generators. A source that was cancelled must never look complete.
+    const isNews = this.#subscribers.delete(subscriber) || this.#ending.error instanceof Cancelled
+    if (isNews && 'error' in this.#ending) throw this.#ending.error
     return { done: true, value: undefined }
   }
 

@@ -1,7 +1,12 @@
 import { areaLog } from '../../node/actor/log.ts'
+import { logLostError } from '../../node/actor/lost-errors.ts'
+import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
 
-interface Observer {
-  next?(value: unknown): void
+/** Takes the items of a stream, and then its error or its end. Without `error`, a failure is logged. */
+export type StreamObserver<T> = ((item: T) => void) | Observer<T>
+
+interface Observer<T> {
+  next(item: T): void
   error?(error: unknown): void
   complete?(): void
 }
@@ -14,14 +19,20 @@ type Closable = Required<Pick<AsyncIterator<unknown>, 'next' | 'return'>>
  */
 export function addObservableInterop(prototype: Closable): void {
   function value(this: Closable): object {
-    return { subscribe: (observer: Observer) => subscribe(this, observer) }
+    return { subscribe: (observer: StreamObserver<unknown>) => observe(this, observer) }
   }
   // The symbol exists only if the program has loaded a polyfill.
   for (const key of ['@@observable', (Symbol as { observable?: symbol }).observable])
     if (key !== undefined) Object.defineProperty(prototype, key, { value })
 }
 
-function subscribe(items: Closable, observer: Observer): { unsubscribe(): void } {
+export function isObserver(value: unknown): value is StreamObserver<never> {
+  return typeof value === 'function' || typeof (value as Partial<Observer<never>> | undefined)?.next === 'function'
+}
+
+/** Pushes the items to an observer, until it unsubscribes. */
+export function observe(items: Closable, given: StreamObserver<never>): { unsubscribe(): void } {
+  const observer = (typeof given === 'function' ? { next: given } : given) as Partial<Observer<unknown>>
   let isClosed = false
   const unsubscribe = (): void => {
     if (isClosed) return
@@ -37,7 +48,10 @@ function subscribe(items: Closable, observer: Observer): { unsubscribe(): void }
         observer.next?.(value)
       }
     } catch (error) {
-      if (!isClosed) observer.error?.(error)
+      if (isClosed) return
+      if (observer.error !== undefined) observer.error(error)
+      else if (!isAnyCancellationError(error))
+        logLostError('a stream has failed, and its observer takes no errors', error)
     } finally {
       unsubscribe()
     }

@@ -3,14 +3,15 @@ import { types } from 'node:util'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { type Cancelled, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { MAX_STREAM_ARGUMENTS, type StreamArgument } from '../wire/protocol.ts'
-import { usageOf } from './stream-usage.ts'
+import { StreamReader } from './stream-reader.ts'
+import { Subscriber } from './subscriber.ts'
 
 /** How long a call or an operator waits for the clean-up of a source that is busy with a read. @limit Internal */
 export const SOURCE_RETURN_MS = 1_000
 
-/** Milliseconds to wait for a source to close. The library's own streams bound that themselves, by their `graceMs`. */
+/** Milliseconds to wait for a source to close. A call's stream bounds that itself, by its `graceMs`. */
 export function returnMsOf(source: unknown): number {
-  return usageOf(source) === undefined ? SOURCE_RETURN_MS : Infinity
+  return source instanceof StreamReader && !(source instanceof Subscriber) ? Infinity : SOURCE_RETURN_MS
 }
 
 /** The caller's side of a streaming argument. */

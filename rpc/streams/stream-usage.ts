@@ -1,24 +1,12 @@
 import { isOwnFailure, logLostError } from '../../node/actor/lost-errors.ts'
-import { type Cancelled, GreenroomError } from '../../node/errors/errors.ts'
+import { GreenroomError } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { OpenResource } from '../../node/scopes/open-work.ts'
 
 /** The failure of a stream that nobody is reading is logged after this time. @limit Internal */
 const UNREAD_FAILURE_MS = 5_000
 
-const usages = new WeakMap<object, StreamUsage>()
-
-/** Undefined unless the value is one of the library's own streams. */
-export function usageOf(stream: unknown): StreamUsage | undefined {
-  return usages.get(stream as object)
-}
-
-/**
- * Knows how a stream or a context is being used, and why it was closed before its end.
- *
- * A cancelled read leaves a stream open, but a cancelled loop must close it, because `for await` does not call
- * `return()` when a read throws. Only a loop asks for the iterator, which tells the two apart.
- */
+/** What a nursery knows of a stream or a context: how it is being used, and why it was closed before its end. */
 export class StreamUsage extends OpenResource {
   readonly what: string
   isLoop = false
@@ -44,7 +32,6 @@ export class StreamUsage extends OpenResource {
     this.what = what
     this.scope = scope
     this.#close = close
-    usages.set(handle, this)
   }
 
   get isInUse(): boolean {
@@ -86,17 +73,14 @@ export class StreamUsage extends OpenResource {
     this.#closed ??= { error }
   }
 
-  onLoopCancelled(reason: Cancelled): void {
-    const cure = 'to put a time limit on one read, call next() on the stream itself'
-    const why = `a loop over it was cancelled (${reason.why}): ${cure}`
-    this.failReads(this.scope.reason ?? closedError(this.what, why, { cause: reason }))
-  }
-
-  /** Call this when `return()` closes the stream. A loop calls that if its body was cancelled. */
-  onReturn(): void {
-    const { reason } = currentScope()
-    if (this.isLoop && reason !== undefined) this.onLoopCancelled(reason)
-    this.isEnding = true
+  /** Counts a wait, so that the nursery leaves this open meanwhile. */
+  async during<T>(wait: Promise<T>): Promise<T> {
+    this.waiting += 1
+    try {
+      return await wait
+    } finally {
+      this.waiting -= 1
+    }
   }
 
   /** @throws the error that has closed the stream, or the reader's own cancel */

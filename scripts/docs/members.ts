@@ -19,7 +19,10 @@ export function membersOf(declared: Declared): Member[] {
     case 'TSTypeAliasDeclaration':
       return membersOfType(source, node.typeAnnotation)
     case 'ClassDeclaration':
-      return ownMembers(source, node.body.body)
+      return override(
+        ownMembers(source, node.body.body),
+        node.superClass ? resolve(source, textOf(source, node.superClass)).flatMap(membersOf) : [],
+      )
     default:
       return propertiesOf(declared).map((property) => ({
         ...(resolve(source, property.name)[0] ?? property),
@@ -32,6 +35,7 @@ function ownMembers(source: Source, nodes: readonly (ESTree.TSSignature | ESTree
   return nodes.flatMap((node) => {
     if (!('key' in node) || node.key.type !== 'Identifier' || node.computed || node.key.name === 'constructor')
       return []
+    if ('accessibility' in node && node.accessibility === 'protected') return []
     const member = { source, name: node.key.name, node, start: node.start, through: [] }
     return docstringOf(member)?.tags.has('internal') ? [] : [member]
   })

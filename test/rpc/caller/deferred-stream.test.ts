@@ -1,15 +1,23 @@
 import { expect, test } from 'vitest'
 import { ActorDied, Cancelled, cancelScope, DeadlineExceeded } from '../../../index.ts'
+import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
+import { CallStream } from '../../../rpc/caller/call-stream.ts'
 import { DeferredStream } from '../../../rpc/caller/deferred-stream.ts'
 import type { RemoteStream } from '../../../rpc/caller/remote-stream.ts'
 
 /** A stream whose reads give `items` and then throw `ofRead`, and whose call fails with `ofCall`. */
 function failing(items: number[], ofRead: Error, ofCall = ofRead): RemoteStream<number> {
-  return {
-    next: () => (items.length > 0 ? Promise.resolve({ done: false, value: items.shift() }) : Promise.reject(ofRead)),
-    finished: () => Promise.reject(ofCall),
-    return: () => Promise.resolve(),
-  } as unknown as RemoteStream<number>
+  class Failing extends CallStream<number> {
+    protected get outcome() {
+      return Promise.reject(ofCall)
+    }
+
+    protected async pull() {
+      if (items.length === 0) throw ofRead
+      return { done: false as const, value: items.shift()! }
+    }
+  }
+  return new Failing({ what: 'an attempt', scope: new CancelScope() }) as unknown as RemoteStream<number>
 }
 
 test('a deferred stream skips a refused attempt, yields the items before a failure, and throws it once', async () => {
