@@ -65,8 +65,12 @@ export async function endOpenWork(nursery: EndingNursery, returned: unknown): Pr
   await callsEnded
   // A call may have been reading a stream, or opening a context.
   await closeUnused(nursery, left)
-  warnOfMoved(nursery, unreturned())
+  const moved = unreturned()
+  warnOfMoved(nursery, moved)
   work.passOn()
+  // A returned download may have had nothing to do with these.
+  const doubtful = moved.filter((one) => one instanceof OpenResource).filter((one) => kept.mayInclude(one))
+  if (doubtful.length > 0) void kept.untilWrappersEnd().then(async () => await closeIdle(nursery, doubtful))
 }
 
 async function waitForCalls({ name, scope }: EndingNursery, calls: readonly OpenCall[]): Promise<void> {
@@ -95,10 +99,15 @@ async function closeUnused(nursery: EndingNursery, left: () => OpenWork[]): Prom
   while (resources().length > 0) {
     // A reader that has just got an item asks for the next one within this turn.
     await nextTurn()
-    const unused = resources().filter(({ isInUse }) => !isInUse)
-    if (unused.length === 0) return
-    await Promise.all(unused.map(async (resource) => await endWork(resource, nursery.name, nursery.scope)))
+    if ((await closeIdle(nursery, resources())) === 0) return
   }
+}
+
+/** @returns how many were not in use */
+async function closeIdle({ name, scope }: EndingNursery, resources: readonly OpenResource[]): Promise<number> {
+  const idle = resources.filter(({ isInUse }) => !isInUse)
+  await Promise.all(idle.map(async (resource) => await endWork(resource, name, scope)))
+  return idle.length
 }
 
 function warnOfMoved({ name, scope }: EndingNursery, moved: readonly OpenWork[]): void {

@@ -1,3 +1,4 @@
+import { finished, Readable } from 'node:stream'
 import { types } from 'node:util'
 import { isObject } from '../node/errors/is-error.ts'
 import { dependenciesOf, OpenCall, type OpenWork } from '../node/scopes/open-work.ts'
@@ -12,20 +13,20 @@ export class ReturnedWork {
   readonly #found: ReadonlySet<unknown>
   /** Whether the value has a promise that may be derived from a call. */
   readonly #wrapsCalls: boolean
-  /** Whether it has a generator, a Node or web stream or an observable, which may read from a stream. */
-  readonly #wrapsStreams: boolean
-  /** The stream that such a wrapper must be reading, because there is no other. */
+  /** Its generators, Node or web streams and observables, which may read from a stream. */
+  readonly #wrappers: readonly object[]
+  /** The stream that such a wrapper must be reading, because a loop reads it and there is no other. */
   readonly #wrapped: OpenWork | undefined
 
   constructor(value: unknown, open: readonly OpenWork[]) {
     const found = objectsIn(value)
     const handles = new Set(open.map(({ handle }) => handle))
     const foreign = [...found].filter((one) => !handles.has(one) && dependenciesOf(one).length === 0)
-    const others = open.filter((one) => one instanceof StreamUsage && !found.has(one.handle!))
+    const others = open.filter((one) => one instanceof StreamUsage).filter(({ handle }) => !found.has(handle!))
     this.#found = found
     this.#wrapsCalls = foreign.some(types.isPromise)
-    this.#wrapsStreams = foreign.some(isForeignStream)
-    this.#wrapped = this.#wrapsStreams && others.length === 1 ? others[0] : undefined
+    this.#wrappers = foreign.filter(isForeignStream)
+    this.#wrapped = this.#wrappers.length > 0 && others.length === 1 && others[0]!.isLoop ? others[0] : undefined
   }
 
   includes(work: OpenWork): boolean {
@@ -34,11 +35,16 @@ export class ReturnedWork {
 
   /** Whether the value may need this work. Waiting for it could then hang, and closing it would break its reader. */
   mayInclude(work: OpenWork): boolean {
-    return work instanceof OpenCall ? this.#wrapsCalls : this.#wrapsStreams && work instanceof StreamUsage
+    return work instanceof OpenCall ? this.#wrapsCalls : this.#wrappers.length > 0 && work instanceof StreamUsage
+  }
+
+  /** Resolves when no wrapper can read any more. That is only known of Node and web streams. */
+  async untilWrappersEnd(): Promise<void> {
+    await Promise.all(this.#wrappers.map(untilEnded))
   }
 }
 
-/** The objects in a value, through plain arrays and objects, and those on which they depend. It runs no user code. */
+/** The objects in a value, through arrays, maps, sets and plain objects, and those on which they depend. It runs no user code. */
 function objectsIn(value: unknown): Set<object> {
   // A Set iterates over later additions too, and stops cycles.
   const found = new Set<object>()
@@ -59,10 +65,20 @@ function objectsIn(value: unknown): Set<object> {
 
 function fieldsOf(object: object): readonly unknown[] {
   if (Array.isArray(object)) return object
+  if (types.isSet(object)) return [...Set.prototype.values.call(object)]
+  if (types.isMap(object)) return [...Map.prototype.values.call(object), ...Map.prototype.keys.call(object)]
   const prototype: unknown = Object.getPrototypeOf(object)
   // Comparing with `Object.prototype` would fail in another realm, as under jest.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return []
   return Object.keys(object).map((key) => Object.getOwnPropertyDescriptor(object, key)!.value as unknown)
+}
+
+function untilEnded(wrapper: object): Promise<unknown> {
+  return new Promise((resolve) => {
+    // `finished` would listen for a Node stream's error, and so hide it.
+    if (wrapper instanceof Readable) wrapper.once('close', resolve)
+    else if (wrapper instanceof ReadableStream) finished(wrapper, resolve)
+  })
 }
 
 function isForeignStream(object: object): boolean {

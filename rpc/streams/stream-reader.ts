@@ -230,7 +230,8 @@ export abstract class StreamReader<T> implements AsyncIterableIterator<T, undefi
       if (result !== undefined) return result
       if (reader.reason !== undefined) this.#onReadCancelled(reader.reason)
       await this.#untilStopped()
-      await (wasCancelled ? reader.checkpoint() : reader.finalCheckpoint())
+      if (wasCancelled) await reader.checkpoint()
+      reader.throwIfCancelled()
       this.#usage.assertOpen()
       return DONE
     } catch (error) {

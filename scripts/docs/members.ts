@@ -18,17 +18,21 @@ export function membersOf(declared: Declared): Member[] {
       )
     case 'TSTypeAliasDeclaration':
       return membersOfType(source, node.typeAnnotation)
-    case 'ClassDeclaration':
-      return override(
-        ownMembers(source, node.body.body),
-        node.superClass ? resolve(source, textOf(source, node.superClass)).flatMap(membersOf) : [],
-      )
+    case 'ClassDeclaration': {
+      // Any other base class has an entry of its own.
+      const bases = node.superClass ? resolve(source, textOf(source, node.superClass)).filter(isAbstract) : []
+      return override(ownMembers(source, node.body.body), bases.flatMap(membersOf))
+    }
     default:
       return propertiesOf(declared).map((property) => ({
         ...(resolve(source, property.name)[0] ?? property),
         through: [],
       }))
   }
+}
+
+function isAbstract({ node }: Declared): boolean {
+  return node.type === 'ClassDeclaration' && node.abstract === true
 }
 
 function ownMembers(source: Source, nodes: readonly (ESTree.TSSignature | ESTree.ClassElement)[]): Member[] {

@@ -11,7 +11,8 @@ const PLATFORM_TYPES = `AbortSignal AsyncDisposable AsyncGenerator AsyncIterable
   Disposable Error Exclude Extract IncomingMessage Iterable IteratorResult NonNullable Omit Parameters Pick Promise
   PromiseLike PropertyKey Readonly ReadonlyMap Record ReturnType Server Uint8Array URL Writable`.split(/\s+/)
 
-const TYPE_PARAMETERS = `Api Args Class F Fields Fn Functions Input Key L Listed Name One Other Outcome R Receive Result S
+const TYPE_PARAMETERS =
+  `Api Args Class F Fields Fn Functions Input Key L Listed Name One Other Outcome R Receive Result S
   Send Signals Sources Started State T Value View`.split(/\s+/)
 
 /** A line of code of its own, or the code that begins a field's list item. */

@@ -15,6 +15,7 @@ import {
   watchActors,
   workflow,
 } from '../../index.ts'
+import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { failureOf } from '../support/failure-of.ts'
 import { book, desk, finished, gate, hold, holdLate, rows, running, seats, work } from './fixtures/desk.ts'
@@ -23,6 +24,10 @@ import { begun, logged, useDeskMesh } from './support/desk-mesh.ts'
 expectNothingLeft()
 const here = useDeskMesh()
 const withPool = <T>(body: Parameters<typeof openPool<T>>[1]) => openPool({ modules: [desk], size: 1 }, body)
+
+async function* delegate<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
+  yield* items
+}
 
 /** Lets a function go on once the body of the nursery has ended. */
 function openLater(label: string): void {
@@ -221,6 +226,45 @@ test('a stream goes on behind a Node stream that the nursery returns', async () 
   const readable = await here.mesh.act(() => openNursery(() => Readable.from(here.portal.run(rows, 'r'))))
   gate('r').resolve()
   expect(await readable.toArray()).toEqual([0, 1, 2])
+  expect(here.lines).toEqual([])
+})
+
+test.each<[string, (lines: AsyncIterable<number>) => AsyncIterable<number>]>([
+  ['Node', (lines) => Readable.from(lines)],
+  ['web', (lines) => ReadableStream.from(lines)],
+])('a returned %s stream may read a stream later, and keeps no other producer once it has ended', async (_, wrap) => {
+  await here.mesh.act(async () => {
+    const download = await openNursery(async () => {
+      await here.portal.run(rows, 'peeked').next()
+      const rest = here.portal.run(rows, 'rest')
+      await rest.next()
+      return wrap(delegate(rest))
+    })
+    expect(here.lines).toEqual([expect.stringContaining('the stream of desk#rows in clerk (2 times) is still in use')])
+    gate('rest').resolve()
+    expect(await Array.fromAsync(download)).toEqual([1, 2])
+    await eventually('the other producer has ended', () => running.size === 0)
+  })
+})
+
+test('the only stream is not kept in silence for a download that is not reading it', async () => {
+  await here.mesh.act(async () => {
+    const download = await openNursery(async () => Readable.from([await here.portal.run(rows, 'r').next()]))
+    expect(here.lines).toHaveLength(1)
+    download.destroy()
+    await eventually('the producer has ended', () => running.size === 0)
+  })
+})
+
+test('streams in a returned Map or Set go on', async () => {
+  await here.mesh.act(async () => {
+    const { byName, all } = await openNursery(() => ({
+      byName: new Map([['r', { stream: here.portal.run(rows, 'r') }]]),
+      all: new Set([here.portal.run(rows, 'r')]),
+    }))
+    gate('r').resolve()
+    for (const stream of [byName.get('r')!.stream, ...all]) expect(await Array.fromAsync(stream)).toEqual([0, 1, 2])
+  })
   expect(here.lines).toEqual([])
 })
 

@@ -68,17 +68,17 @@ test.each<[string, () => unknown]>([
   ['reads a stream', () => here.portal.run(rows, 'r').next()],
   ['takes the signal', () => currentSignal().throwIfAborted()],
 ])('a timer of a cancelled block that %s gets one warning, which names detach', async (_, tick) => {
-  let failures = 0
+  const failures: unknown[] = []
   let timer: NodeJS.Timeout | undefined
   await here.mesh.act(() =>
     moveOnAfter(1, async () => {
-      timer = setInterval(() => void Promise.try(tick).catch(() => (failures += 1)), 10)
+      timer = setInterval(() => void Promise.try(tick).catch((error: unknown) => failures.push(error)), 10)
       await sleep(Infinity)
     }),
   )
   await logged(here, /its 1 ms were over.*detach\(\)/)
-  const before = failures
-  await eventually('the timer has gone on', () => failures > before + 20)
+  const before = failures.length
+  await eventually('the timer has gone on', () => failures.length > before + 20)
   clearInterval(timer)
   expect(here.lines).toHaveLength(1)
 })

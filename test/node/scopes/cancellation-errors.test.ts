@@ -85,7 +85,10 @@ describe.each<[string, (reason: unknown) => Error]>([
 
 test.each<[string, () => Error]>([
   ['no signal of the block was in use', () => new DOMException('aborted', 'AbortError')],
-  ['a timeout has caused it', () => (currentSignal(), abortError(new DOMException('late', 'TimeoutError')))],
+  [
+    'a timeout has caused it',
+    () => Object.assign(abortError(new DOMException('late', 'TimeoutError')), { signal: currentSignal() }),
+  ],
 ])('an abort in a cancelled block stays a failure if %s', async (_, makeError) => {
   const failing = cancelScope((scope) => {
     scope.cancel()
