@@ -25,6 +25,7 @@ const REPLACED = new Map([
   [join(root, 'node/scopes/waits.ts'), shim('absent')],
   [join(root, 'node/system/early-gc.ts'), shim('absent')],
   [join(root, 'node/system/heap-size.ts'), shim('absent')],
+  [join(root, 'rpc/access/loans.ts'), shim('absent')],
   [join(root, 'rpc/codec/record-walks.ts'), shim('absent')],
   [join(root, 'rpc/stats/stats.ts'), shim('stats')],
 ])
@@ -60,6 +61,8 @@ export async function writeWebBundle(to: string): Promise<void> {
     input: join(root, 'web', 'index.ts'),
     platform: 'browser',
     plugins: [forBrowsers, packageList()],
+    // A page calls only a few of the built-ins that its modules define.
+    treeshake: { manualPureFunctions: ['defineBuiltin', 'unchecked', 'returns'] },
     transform: {
       target: 'es2023',
       // The symbols that compilers use for `using` where a browser has none.

@@ -1,6 +1,16 @@
 // One build's side of `compare-calls.ts`. It answers the name of a load with the milliseconds that it took.
 import { on } from 'node:events'
-import { currentSignal, expose, failAfter, type Nursery, openNursery, type Portal, run } from '../../index.ts'
+import {
+  type Context,
+  currentSignal,
+  expose,
+  failAfter,
+  type Nursery,
+  openNursery,
+  type Portal,
+  run,
+  service,
+} from '../../index.ts'
 
 const TEXT = 'x'.repeat(64)
 
@@ -10,7 +20,11 @@ export function echo(text: string): string {
 export async function* count(to: number): AsyncGenerator<number> {
   for (let i = 0; i < to; i++) yield i
 }
-const modules = [expose(import.meta, { echo, count }, 'loads')]
+export async function answer(context: Context<string, string>): Promise<void> {
+  const stream = context.stream()
+  for await (const text of stream) await stream.send(text)
+}
+const modules = [expose(import.meta, { echo, count, answer }, 'loads')]
 
 async function repeat(times: number, loops: number, step: () => Promise<unknown>): Promise<void> {
   const loop = async (): Promise<void> => {
@@ -26,6 +40,15 @@ const LOADS = {
   async items(portal) {
     for await (const _ of portal.run(count, 100_000));
   },
+  async serviceItems() {
+    for await (const _ of service('callees').run(count, 100_000));
+  },
+  async messages(portal) {
+    await using context = await portal.openContext(answer)
+    const stream = context.stream()
+    const answers = stream[Symbol.asyncIterator]()
+    await repeat(1_000, 1, () => Promise.all([stream.send(TEXT), answers.next()]))
+  },
   nurseries: () => repeat(2_000, 1, () => openNursery((nursery) => nursery.start(() => {}))),
   spawn: () => openNursery((nursery) => nursery.runInActor('once', echo, TEXT)),
 } satisfies Record<string, (portal: Portal) => Promise<unknown>>
@@ -34,7 +57,7 @@ export type CallLoad = keyof typeof LOADS
 
 async function takeTurns(nursery: Nursery): Promise<void> {
   const asked = on(process, 'message', { signal: currentSignal() })
-  const portal = await nursery.startActor('callee', { modules })
+  const portal = await nursery.startActor('callee', { modules, groups: ['callees'] })
   for await (const [load] of asked) {
     const start = performance.now()
     await LOADS[load as CallLoad](portal)

@@ -40,7 +40,8 @@ export function withCheckedMessages(
     ...context,
     stream: () => {
       const stream = context.stream()
-      return { ...stream, [Symbol.asyncIterator]: () => checkedItems(stream, check) }
+      const messages = checkedItems(stream, check)
+      return { ...stream, next: async () => await messages.next(), [Symbol.asyncIterator]: () => messages }
     },
   }
 }

@@ -1,5 +1,5 @@
-// What a page lacks: Node streams, a history, an actor's log, its list of waits, users to hide errors from, and
-// control of the garbage collector.
+// What a page lacks: Node streams, a history, an actor's log, its list of waits, users to hide errors from,
+// portals to lend, and control of the garbage collector.
 
 /** Used only with `instanceof`. */
 export class Readable {}
@@ -8,6 +8,14 @@ export class Readable {}
 export class RecordWalks {
   get(): undefined {}
 }
+
+export function isPortal(): false {
+  return false
+}
+
+export function lendPortals(): void {}
+
+export const LOAN_OVER = ''
 
 export function causeToSend(): undefined {}
 

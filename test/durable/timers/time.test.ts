@@ -105,6 +105,8 @@ describe('a schedule', () => {
     // If the next time came before this run had ended, the two would count as one.
     await untilNotes('report', 1)
     await clock.advance(DAY)
+    // The key may be moving to the second replica, which takes real time.
+    await untilNotes('report', 2)
     expect(await notesOf('report')).toEqual(['01-01T03:00', '01-06T03:00'])
   })
 

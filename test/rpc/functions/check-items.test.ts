@@ -16,8 +16,10 @@ async function chat(context: Context<string, string>, greeting: string): Promise
   for await (const word of stream) await stream.send(`${greeting} ${word}`)
 }
 
+const ask = async (context: Context<never, string>): Promise<unknown> => (await context.stream().next()).value
+
 const word = z.string().trim().max(5)
-const functions = { collect, first, echo, chat }
+const functions = { collect, first, echo, chat, ask }
 const api = expose(import.meta, functions, 'items', {
   args: {
     collect: [z.string(), { items: word }],
@@ -25,7 +27,7 @@ const api = expose(import.meta, functions, 'items', {
     echo: [{ items: word.refine(async (text) => await Promise.resolve(text !== 'no')) }],
     chat: [z.string().trim()],
   },
-  messages: { chat: word },
+  messages: { chat: word, ask: word },
 })
 
 async function* streamOf(...items: unknown[]): AsyncGenerator<string> {
@@ -66,6 +68,12 @@ test("a context's messages are checked, beside its arguments", async () => {
   expect(await stream[Symbol.asyncIterator]().next()).toMatchObject({ value: 'hello ada' })
   await stream.send('far too long')
   expect(await failureOf(context.result())).toMatchObject({ cause: { code: 'INVALID_ARGUMENT', item: 2 } })
+})
+
+test('so is a message that next() takes', async () => {
+  await using context = await shop.portal.openContext(ask)
+  await context.stream().send('far too long')
+  expect(await failureOf(context.result())).toMatchObject({ cause: { code: 'INVALID_ARGUMENT', item: 1 } })
 })
 
 test('a schema that does not fit neither compiles nor is exposed', () => {
