@@ -29,6 +29,17 @@ const LAYERS: Order = [
  */
 const SUB_FOLDERS: Readonly<Record<string, Order>> = {
   node: ['errors', 'scopes', 'async', 'input', 'system', 'files', 'actor', 'history', 'network'],
+  'node/network': [
+    'libp2p-internals',
+    'transports',
+    'security',
+    'connections',
+    'handoff',
+    'nat',
+    'routes',
+    ['libp2p-node.ts', 'network.ts'],
+    'reservations',
+  ],
   rpc: ['stats', 'codec', ['wire', 'flow', 'functions', 'access', 'streams'], 'guest', 'tracing', ['callee', 'caller']],
   discovery: ['records', 'core', 'rendezvous', 'shell', 'seeds', 'lookup', 'arbiter', 'admission'],
   nursery: ['events', 'process', 'runtime', 'placement', 'spawn', 'supervision', 'inspect'],

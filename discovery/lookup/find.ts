@@ -1,7 +1,7 @@
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied, InvalidArgument } from '../../node/errors/errors.ts'
-import { NoRoute } from '../../node/network/routes/no-route.ts'
+import { NoRoute } from '../../node/network/connections/dial-refusal.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { withNamedWait } from '../../node/scopes/waits.ts'

@@ -1,6 +1,6 @@
 import type { Network } from '../../node/network/network.ts'
 import { isExternalAddress, outerRelay, relayAddress } from '../../node/network/connections/multiaddrs.ts'
-import { CurrentRelay } from '../../node/network/nat/current-relay.ts'
+import { CurrentRelay } from '../../node/network/reservations/current-relay.ts'
 import type { Discovery } from '../shell/discovery.ts'
 
 /**

@@ -1,7 +1,7 @@
 import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError, GreenroomError, ProtocolError } from '../../node/errors/errors.ts'
-import { HANDSHAKE_TIMEOUT_MS } from '../../node/network/connections/inbound-handshakes.ts'
+import { HANDSHAKE_TIMEOUT_MS } from '../../node/network/libp2p-internals/inbound-handshakes.ts'
 import { MAX_STREAMS_PER_PEER, OTHER_STREAMS } from '../../node/network/libp2p-node.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'

@@ -1,6 +1,6 @@
 import type { Connection } from '@libp2p/interface'
 import { ActorDied, GreenroomError } from '../../node/errors/errors.ts'
-import { HANDSHAKE_TIMEOUT_MS } from '../../node/network/connections/inbound-handshakes.ts'
+import { HANDSHAKE_TIMEOUT_MS } from '../../node/network/libp2p-internals/inbound-handshakes.ts'
 import { type CallingNetwork, startCallingNetwork } from '../../node/network/network.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'

@@ -1,6 +1,6 @@
 import type { Entry } from '../../discovery/rendezvous/rendezvous.ts'
 import { isExternalAddress, isRelayed, relayAddress } from '../../node/network/connections/multiaddrs.ts'
-import { CurrentRelay } from '../../node/network/nat/current-relay.ts'
+import { CurrentRelay } from '../../node/network/reservations/current-relay.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { FeatureHooks, StartingActor } from '../../nursery/runtime/feature.ts'
 import { Handover } from '../../nursery/runtime/handover.ts'

@@ -3,7 +3,7 @@ import type { ResidentRootOffer } from '../../discovery/rendezvous/rendezvous-en
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
-import { CurrentRelay } from '../../node/network/nat/current-relay.ts'
+import { CurrentRelay } from '../../node/network/reservations/current-relay.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 

@@ -15,7 +15,11 @@ import { relayingForAll } from './nat/lazy-relay-server.ts'
 import { muxerOf } from './libp2p-internals/connection-fields.ts'
 import { fastEncrypter, fastMuxer } from './libp2p-internals/fast-path/fast-path.ts'
 import type { NetworkOptions } from './network-options.ts'
-import { MAX_HANDSHAKE_MS, MAX_INBOUND_HANDSHAKES, timeInboundHandshakes } from './connections/inbound-handshakes.ts'
+import {
+  MAX_HANDSHAKE_MS,
+  MAX_INBOUND_HANDSHAKES,
+  timeInboundHandshakes,
+} from './libp2p-internals/inbound-handshakes.ts'
 import type { MeshSecrets } from './security/mesh-secrets.ts'
 import { dropLateFrames } from './libp2p-internals/late-frames.ts'
 import { guardOpens } from './libp2p-internals/open-guard.ts'

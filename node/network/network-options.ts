@@ -2,7 +2,7 @@ import type { Libp2pOptions } from 'libp2p'
 import type { JoinEndpoint } from './security/join-endpoint.ts'
 import type { Identity } from './security/identity.ts'
 import type { MeshSecrets } from './security/mesh-secrets.ts'
-import type { InboundFilter } from './handoff/handoff-listener.ts'
+import type { InboundFilter } from './libp2p-internals/inbound-handshakes.ts'
 
 type HostMetrics = NonNullable<Libp2pOptions['metrics']>
 type Transport = NonNullable<Libp2pOptions['transports']>[number]

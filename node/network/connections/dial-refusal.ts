@@ -1,7 +1,11 @@
 import { isError } from '../../errors/is-error.ts'
-import { RelayUnreachable } from '../nat/relay-unreachable.ts'
-import { NoRoute } from '../routes/no-route.ts'
+import { RelayUnreachable } from '../transports/relay-unreachable.ts'
 import { isWrongPeer } from '../security/wrong-peer.ts'
+
+/** A peer could be neither dialled nor reached through a relay. That is no sign of its death. */
+export class NoRoute extends Error {
+  override readonly name = 'NoRoute'
+}
 
 /** Whether a dial has failed for a definite reason, unlike a timeout: the port is closed or has another peer. */
 export function isRefusal(error: unknown): boolean {

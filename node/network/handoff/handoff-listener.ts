@@ -1,14 +1,11 @@
 import type { Socket } from 'node:net'
-import type { MultiaddrConnection } from '@libp2p/interface'
+import type { InboundFilter } from '../libp2p-internals/inbound-handshakes.ts'
 import { socketOf } from '../libp2p-internals/tcp-sockets.ts'
 import type { MeshSecrets } from '../security/mesh-secrets.ts'
 import { decodeHandoffRequest, isPartialRequest } from './handoff-request.ts'
 
 /** Sends a socket towards an actor, and then destroys this process's copy. Returns false to keep the socket. */
 export type SocketRouter = (peer: string, socket: Socket) => Promise<boolean>
-
-/** Looks at an inbound connection before libp2p reads it. Resolves to true if it is no longer for this node. */
-export type InboundFilter = (connection: MultiaddrConnection, stopHandshakeTimer: () => void) => Promise<boolean>
 
 /** Routes the connections that begin with a valid handoff request. */
 export function handoffFilter(secrets: MeshSecrets, route: SocketRouter): InboundFilter {

@@ -2,7 +2,6 @@ import { setMaxListeners } from 'node:events'
 import type { CircuitRelayService, RelayReservation } from '@libp2p/circuit-relay-v2'
 import type { Connection, Libp2p, Libp2pEvents, PeerId, Stream, TypedEventTarget } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
-import { onDemand } from '../connections/connection-kinds.ts'
 
 interface Components {
   readonly events: TypedEventTarget<Libp2pEvents>
@@ -52,12 +51,16 @@ type Registrar = Pick<Libp2p, 'handle'>
  * first. The second would keep every byte that the dialler sends for as long as the connection lasts. A relay with a data
  * limit adds a counting listener too, so this suits only relays without one.
  */
-export function withHopStreams<C extends { readonly registrar: Registrar }>(components: C): C {
+export function withHopStreams<C extends { readonly registrar: Registrar }>(
+  components: C,
+  onDemand: WeakSet<Connection>,
+): C {
   const { registrar } = components
   const handle: Registrar['handle'] = async (protocol, handler, options) =>
     await registrar.handle(
       protocol,
-      async (stream, connection) => await handler(singleReader(stream), asCarrier(connection)),
+      async (stream, connection) =>
+        await handler(singleReader(stream), onDemand.has(connection) ? connection : asCarrier(connection)),
       options,
     )
   const narrowed = Object.create(registrar, { handle: { value: handle } }) as unknown
@@ -66,7 +69,7 @@ export function withHopStreams<C extends { readonly registrar: Registrar }>(comp
 
 /** The server refuses a relayed dialler by its address. But a program that shares a port may have no other way to it. */
 function asCarrier(connection: Connection): Connection {
-  if (connection.direct || onDemand.has(connection)) return connection
+  if (connection.direct) return connection
   const remoteAddr = multiaddr(`/p2p/${connection.remotePeer.toString()}`)
   return Object.create(connection, { remoteAddr: { value: remoteAddr } }) as Connection
 }

@@ -9,7 +9,7 @@ import { type Connection, type Listener, type PeerId, serviceDependencies, type 
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { RelayListener } from './relay-listener.ts'
 import { isRelayed, relayIn } from '../connections/multiaddrs.ts'
-import { carriersTo } from '../connections/connection-kinds.ts'
+import { carriersTo, onDemand } from '../connections/connection-kinds.ts'
 import type { TransportDialOptions } from '../connections/dialling.ts'
 import { bestOf } from '../connections/duplicate-connections.ts'
 import { tieReservationsToConnections, withHopStreams } from '../libp2p-internals/relay-server.ts'
@@ -17,7 +17,7 @@ import { reservationStoreOf } from '../libp2p-internals/reservation-store.ts'
 import type { MeshSecrets } from '../security/mesh-secrets.ts'
 import { withHandoff } from '../handoff/handoff-dial.ts'
 import { MAX_RELAYED_CONNECTIONS } from './relay-limits.ts'
-import { RelayUnreachable } from './relay-unreachable.ts'
+import { RelayUnreachable } from '../transports/relay-unreachable.ts'
 import { describeError } from '../../errors/errors.ts'
 
 /** Connected actors that hold a reservation at one relay. @limit Internal */
@@ -43,7 +43,7 @@ export function relayService(): (components: ServerComponents) => CircuitRelaySe
     maxOutboundStopStreams: MAX_RELAYED_CONNECTIONS,
   })
   return (components) => {
-    const server = make(withHopStreams(withCarriersOnly(withoutSockets(components))))
+    const server = make(withHopStreams(withCarriersOnly(withoutSockets(components)), onDemand))
     tieReservationsToConnections(server, withDirectOnly(components))
     return server
   }

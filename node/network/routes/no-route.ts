@@ -1,11 +1,6 @@
 import { showActor } from '../../errors/errors.ts'
 import type { RoutePlan } from './route-map.ts'
 
-/** A peer could be neither dialled nor reached through a relay. That is no sign of its death. */
-export class NoRoute extends Error {
-  override readonly name = 'NoRoute'
-}
-
 /** What makes two programs reach each other. */
 export const ROUTE_ADVICE =
   "let both machines connect to one root with an open port, such as 'greenroom up', or open a port of one to the other"

@@ -7,7 +7,7 @@ import { describeError } from '../../errors/errors.ts'
 import { dialWith, listenWith } from '../libp2p-internals/websocket-sockets.ts'
 import { SOCKET_CONNECTED, webSocketEndpoint } from './transport-addresses.ts'
 import { pingWhenQuiet } from './websocket-pings.ts'
-import { RelayUnreachable } from '../nat/relay-unreachable.ts'
+import { RelayUnreachable } from './relay-unreachable.ts'
 
 /** One WebSocket message. Larger values are split. @limit Internal */
 // Peers send at most 96 KiB in each.

@@ -2,7 +2,7 @@
 import { connect, type Socket } from 'node:net'
 import { expect, test } from 'vitest'
 import { invite, joinMesh, observeMesh } from '../../../index.ts'
-import { MAX_INBOUND_HANDSHAKES } from '../../../node/network/connections/inbound-handshakes.ts'
+import { MAX_INBOUND_HANDSHAKES } from '../../../node/network/libp2p-internals/inbound-handshakes.ts'
 import { readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

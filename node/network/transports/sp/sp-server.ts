@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { lstat, rm } from 'node:fs/promises'
 import { connect, createServer, isIPv6, type Server, type Socket } from 'node:net'
 import { LoopTimer } from '../../../scopes/loop-timer.ts'
-import { HANDSHAKE_TIMEOUT_MS } from '../../connections/inbound-handshakes.ts'
+import { HANDSHAKE_TIMEOUT_MS } from '../../libp2p-internals/inbound-handshakes.ts'
 import type { SpEndpoint } from '../transport-addresses.ts'
 import { SpPipe, type SpPipeOptions } from './sp-pipe.ts'
 

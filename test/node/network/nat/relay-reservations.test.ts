@@ -6,7 +6,7 @@ import {
   MAX_RELAYS,
   RELAY_RETRY_MS,
   RelayReservations,
-} from '../../../../node/network/nat/relay-reservations.ts'
+} from '../../../../node/network/reservations/relay-reservations.ts'
 
 /** Those of this machine, as a test says. */
 const interfaces = vi.hoisted(() => new Map([['192.0.2.7', 'eth0']]))

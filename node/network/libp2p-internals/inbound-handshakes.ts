@@ -1,6 +1,5 @@
 import type { ConnectionGater, MultiaddrConnection } from '@libp2p/interface'
 import { LoopTimer } from '../../scopes/loop-timer.ts'
-import type { InboundFilter } from '../handoff/handoff-listener.ts'
 
 /** The time for an inbound handshake. Time in which this event loop is blocked does not count. @limit Internal */
 export const HANDSHAKE_TIMEOUT_MS = 10_000
@@ -8,6 +7,9 @@ export const HANDSHAKE_TIMEOUT_MS = 10_000
 export const MAX_INBOUND_HANDSHAKES = 4_096
 /** Milliseconds of real time, blocked time included, that one attempt at a handshake with a busy actor may take. */
 export const MAX_HANDSHAKE_MS = 3_600_000
+
+/** Looks at an inbound connection before libp2p reads it. Resolves to true if it is no longer for this node. */
+export type InboundFilter = (connection: MultiaddrConnection, stopHandshakeTimer: () => void) => Promise<boolean>
 
 /**
  * Gater hooks that time inbound handshakes in place of libp2p's real-time limit. A handshake takes several turns of the
