@@ -5,6 +5,7 @@ import type { BlockedPeers } from './blocked-peers.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { firstToAnswer } from './dial-race.ts'
 import { forgetIfGone } from './peer-store-cleanup.ts'
+import { PeerRecords } from './peer-records.ts'
 import { MAX_HANDSHAKE_MS } from '../libp2p-internals/inbound-handshakes.ts'
 import { Liveness } from './liveness.ts'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
@@ -94,21 +95,12 @@ const neverGiveUp: GiveUpPolicy = () => () => {}
 /** Opens an actor's outbound connections. */
 export class Dialling {
   readonly liveness = new Liveness()
+  readonly peers = new PeerRecords()
   readonly #node: Libp2p
   readonly #blocked: BlockedPeers
   readonly #parts: Libp2pComponents
-  /** Running address races by peer. They bypass libp2p's dial queue. */
-  readonly #races = new Map<string, Promise<Connection>>()
-  /** By peer: dials that wait for a busy peer. */
-  readonly #redials = new Map<string, Promise<Connection>>()
-  /** By peer: dials that ignore open connections. */
-  readonly #newDials = new Map<string, Promise<Connection>>()
-  /** The attempts that were accepted and wait for the peer's handshake. */
-  readonly #accepted = new Set<{ readonly peer: string }>()
   /** The addresses that a connection was dialled with. An observer or a guest has no address book. */
   readonly #dialledWith = new WeakMap<Connection, readonly string[]>()
-  /** By peer: resolves when its idle connection has closed, or is to stay. */
-  readonly #pauses = new Map<string, Promise<void>>()
   readonly #closing = new AbortController()
   #book: AddressBook = () => undefined
   #giveUpPolicy = neverGiveUp
@@ -144,15 +136,16 @@ export class Dialling {
 
   /** Hands out no connection to a peer until a promise has resolved, because that peer may be closing it. */
   pauseUntil(peer: string, decided: Promise<void>): void {
+    const record = this.peers.of(peer)
     const pause = decided.then(() => {
-      if (this.#pauses.get(peer) === pause) this.#pauses.delete(peer)
+      if (record.pause === pause) record.pause = undefined
     })
-    this.#pauses.set(peer, pause)
+    record.pause = pause
   }
 
   /** Returns an open connection, or dials the peer's latest addresses and then the given ones. */
   async reach(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
-    const pause = this.#pauses.get(peer)
+    const pause = this.peers.find(peer)?.pause
     if (pause !== undefined) await abandonable(pause, signal)
     const open = this.#open(peer)
     if (open !== undefined) return open
@@ -177,23 +170,22 @@ export class Dialling {
 
   /** Whether a new connection only waits for the peer's handshake. */
   isAccepted(peer: string): boolean {
-    return this.#accepted.values().some((attempt) => attempt.peer === peer)
+    return (this.peers.find(peer)?.accepted ?? 0) > 0
   }
 
-  /** Counts a connection as accepted until a signal aborts, because a relay says that it waits for the peer. */
+  /** Counts a connection as accepted until a signal aborts, because the peer's system or a relay has accepted it. */
   noteAccepted(peer: string, until: AbortSignal): void {
-    const attempt = { peer }
-    this.#accepted.add(attempt)
-    onAbort([until], () => this.#accepted.delete(attempt))
+    const record = this.peers.of(peer)
+    record.accepted += 1
+    onAbort([until], () => {
+      record.accepted -= 1
+    })
   }
 
   /** Dials a peer's addresses even if a connection is open. It has no fallback, and waits for a busy peer. */
   async dialAnew(peer: string, addresses: readonly string[]): Promise<Connection> {
     const latest = (): string[] => this.#latest(peer, addresses)
-    const dial =
-      this.#newDials.get(peer) ?? this.#redial(peer, latest, () => undefined).finally(() => this.#newDials.delete(peer))
-    this.#newDials.set(peer, dial)
-    return await dial
+    return await this.peers.of(peer).share('newDial', async () => await this.#redial(peer, latest, () => undefined))
   }
 
   #latest(peer: string, addresses: readonly string[]): string[] {
@@ -202,7 +194,7 @@ export class Dialling {
 
   async #connectOrRedial(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     const latest = (): string[] => this.#latest(peer, addresses)
-    const running = this.#redials.get(peer)
+    const running = this.peers.find(peer)?.running.get('redial') as Promise<Connection> | undefined
     if (running !== undefined) return await abandonable(running, signal)
     try {
       return await this.#connect(peer, latest(), true, { signal, isPatient: false })
@@ -213,8 +205,7 @@ export class Dialling {
         // The first dial may have looked like that of a busy peer, and so have had no fallback.
         return await dialling.catch(async () => await this.#withFallback(peer, dialling, true))
       }
-      const redial = this.#redials.get(peer) ?? outsideScopes(again).finally(() => this.#redials.delete(peer))
-      this.#redials.set(peer, redial)
+      const redial = this.peers.of(peer).share('redial', async () => await outsideScopes(again))
       return await abandonable(redial, signal)
     }
   }
@@ -246,16 +237,16 @@ export class Dialling {
     dial: (onProgress: OnProgress) => Promise<Connection>,
     onAccepted?: () => void,
   ): Promise<Connection> {
-    const attempt = { peer, ended: false }
+    const ended = new AbortController()
     try {
       return await dial(({ type }) => {
-        if (attempt.ended || !ACCEPTED.has(type)) return
-        this.#accepted.add(attempt)
+        if (ended.signal.aborted || !ACCEPTED.has(type)) return
+        this.noteAccepted(peer, ended.signal)
         onAccepted?.()
       })
     } finally {
-      attempt.ended = true
-      this.#accepted.delete(attempt)
+      // Without a reason, each abort would capture a stack.
+      ended.abort('the dial has ended')
     }
   }
 
@@ -270,7 +261,7 @@ export class Dialling {
 
   async #connect(peer: string, addresses: readonly string[], isCall: boolean, limits: DialLimits): Promise<Connection> {
     const { signal } = limits
-    const pause = this.#pauses.get(peer)
+    const pause = this.peers.find(peer)?.pause
     if (pause !== undefined) await abandonable(pause, signal)
     const open = this.#open(peer)
     if (open !== undefined) return open
@@ -341,12 +332,9 @@ export class Dialling {
     // libp2p dials addresses in turn, so one that drops packets would use the whole timeout. It also ends each dial after 6 s.
     const needsRace = targets.length > 1 || (isPatient && targets.length === 1)
     if (!needsRace || targets.some(needsLookup)) return await this.#dial(peer, targets, signal)
-    const racing = this.#races.get(peer)
-    if (racing !== undefined) return await abandonable(racing, signal)
     const keepWaiting = (): boolean => isPatient && signal?.aborted === false && this.isAccepted(peer)
-    const race = this.#race(peer, targets, DIAL_TIMEOUT_MS, { keepWaiting }).finally(() => this.#races.delete(peer))
-    this.#races.set(peer, race)
-    return await abandonable(race, signal)
+    const race = async (): Promise<Connection> => await this.#race(peer, targets, DIAL_TIMEOUT_MS, { keepWaiting })
+    return await abandonable(this.peers.of(peer).share('race', race), signal)
   }
 
   async #dial(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {

@@ -3,6 +3,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { showActor } from '../../errors/errors.ts'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { isRelayed, relayedBy, withPeer } from '../connections/multiaddrs.ts'
+import type { Failure, Found } from '../connections/peer-records.ts'
 import { firstWay, isDialable, openCarrier, reverse, type RouteParts, untilConnected } from './carriers.ts'
 import { describeNoRoute, type Refusal } from './no-route.ts'
 import { ask } from './requests.ts'
@@ -11,29 +12,15 @@ import type { RoutePlan, SearchWidth, Stop } from './route-map.ts'
 /** The time to find a route. It starts again while the peer is alive and only busy. @limit Connections */
 export const ROUTE_SEARCH_MS = 8_000
 
-/** A search that found no route. */
-export interface Failure {
-  /** Names both ends, the cause and the cure. */
-  readonly text: string
-  /** Whether a relay has a connection to the peer, or could not tell. */
-  readonly mayBeAlive: boolean
-  /** Whether a wider search would ask further relays. */
-  readonly isPartial?: boolean
-}
-
 const SIGNS_OF_LIFE: ReadonlySet<Refusal> = new Set(['too-far', 'full', 'peer-off', 'peer-older'])
 
-/**
- * Connects to a peer through a root that reaches both, or by having the peer dial this actor.
- *
- * @returns undefined if the peer is not a living actor of the mesh
- */
+/** Connects to a peer through a root that reaches both, or by having the peer dial this actor. */
 export async function findRoute(
   route: RouteParts,
   peer: string,
   width: SearchWidth,
   signal: AbortSignal,
-): Promise<Connection | Failure | undefined> {
+): Promise<Found> {
   const search = new RouteSearch(route, peer, width)
   const { node, dialling } = route
   const keepWaiting = (): boolean => dialling.isAccepted(peer) && dialling.liveness.isAlive(peer)

@@ -1,7 +1,7 @@
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { areaLog } from '../../actor/log.ts'
-import { addNewest, setNewest } from '../../async/bounded.ts'
+import { addNewest } from '../../async/bounded.ts'
 import { describeError } from '../../errors/errors.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { LoopTimer } from '../../scopes/loop-timer.ts'
@@ -11,30 +11,17 @@ import { isRefusal, NoRoute } from '../connections/dial-refusal.ts'
 import { DIAL_TIMEOUT_MS, type Dialling, type Libp2pComponents } from '../connections/dialling.ts'
 import { bestOf } from '../connections/duplicate-connections.ts'
 import { isRelayed, relayPeerOf } from '../connections/multiaddrs.ts'
+import type { Found, PeerRecords } from '../connections/peer-records.ts'
 import type { StreamHandlers } from '../stream-handlers.ts'
 import type { RouteParts } from './carriers.ts'
-import type { Failure } from './find-route.ts'
+import { type Attempt, nextAttempt, refusalSuggestsDeath } from './next-attempt.ts'
 import { type RelayHistory, ROUTE_PROTOCOL, type RouteMap, type SearchWidth } from './route-map.ts'
 
 /** How long a dial may go unanswered before a relay is tried beside it. @limit Connections */
 const RELAY_AFTER_MS = 500
-/** For this long, the result of a failed search stands for further ones. @limit Internal */
-const NO_ROUTE_MS = 1_000
-/** Peers of which an actor remembers the last route. @limit Internal */
-const MAX_REMEMBERED_ROUTES = 4_096
 const MAX_RECENT_RELAYS = 2
-/** For this long after a direct connection has closed, a failed dial probably means that its peer has died. @limit Internal */
-const JUST_CLOSED_MS = 30_000
-/** For this long, the failed search for such a peer stands for discovery's redials. @limit Internal */
-const REDIALS_MS = 5_000
-
-type Found = Connection | Failure | undefined
-
-/** How a peer's last connection had come about, and when it closed. */
-interface LastRoute {
-  readonly kind: 'local' | 'dialled' | 'indirect'
-  readonly closedAt: number
-}
+/** On-demand connections with one peer that may be about to open. */
+const MAX_EXPECTED = 32
 
 /**
  * Falls back to a relay when a peer cannot be dialled. The code that finds routes and serves them loads on first use.
@@ -43,14 +30,10 @@ export class Routes implements RelayHistory {
   readonly recent = new Set<string>()
   readonly #node: Libp2p
   readonly #dialling: Dialling
+  readonly #peers: PeerRecords
   readonly #parts: Libp2pComponents
   readonly #handlers: Pick<StreamHandlers, 'handle'>
   readonly #closing = new AbortController()
-  readonly #searches = new Map<string, Promise<Found>>()
-  readonly #failures = new Map<string, Failure & { readonly at: number }>()
-  /** Direction, relay and peer of the on-demand connections that are about to open. */
-  readonly #expected = new Set<string>()
-  readonly #lastRoutes = new Map<string, LastRoute>()
   /** Aborts when the searches so far are out of date, or the actor stops. */
   #current = new AbortController()
   #route: RouteParts | undefined
@@ -58,6 +41,7 @@ export class Routes implements RelayHistory {
   constructor(node: Libp2p, dialling: Dialling, parts: Libp2pComponents, handlers: Pick<StreamHandlers, 'handle'>) {
     this.#node = node
     this.#dialling = dialling
+    this.#peers = dialling.peers
     this.#parts = parts
     this.#handlers = handlers
     node.addEventListener('connection:open', ({ detail }) => this.#onOpen(detail))
@@ -67,7 +51,7 @@ export class Routes implements RelayHistory {
   /** Until this is called, peers are only dialled. */
   start(map: RouteMap): void {
     const expect: RouteParts['expect'] = (direction, relay, peer) =>
-      addNewest(this.#expected, `${direction} ${relay} ${peer}`, MAX_REMEMBERED_ROUTES)
+      addNewest(this.#peers.of(peer).expected, `${direction} ${relay}`, MAX_EXPECTED)
     const route = { node: this.#node, dialling: this.#dialling, parts: this.#parts, map, expect, history: this }
     this.#route = route
     map.onUp?.((peer) => this.#onUp(peer))
@@ -95,7 +79,7 @@ export class Routes implements RelayHistory {
 
   /** Why the last search found no route to a peer; undefined if it has been connected since, or was never sought. */
   whyNone(peer: string): string | undefined {
-    return this.#failures.get(peer)?.text
+    return this.#peers.find(peer)?.failure?.text
   }
 
   /** Looks for a way around a connection that loses all packets. Returns whether the peer answers through a relay. */
@@ -107,16 +91,15 @@ export class Routes implements RelayHistory {
   }
 
   async #dialOrRelay(route: RouteParts, peer: string, dial: Promise<Connection>, isCall: boolean): Promise<Connection> {
-    if (this.#lastRoutes.get(peer)?.kind === 'local' || !(await this.#needsRelay(peer, dial))) return await dial
-    // The relay that has just gone may have been the only root with an address for other machines.
-    if (this.#lastRoutes.get(peer)?.kind !== 'indirect' && !route.map.mayBeRemote(peer)) return await dial
+    if (!(await this.#needsRelay(peer, dial)) || this.#nextAttempt(route, peer, isCall) === 'dial') return await dial
     const search = this.#search(route, peer, isCall)
     const first = await Promise.race([dial.catch(async () => await search), search])
     if (isConnection(first)) return first
     try {
       return await this.#dialOrReturnedRelay(route, peer, dial)
     } catch (cause) {
-      if (first === undefined || this.#suggestsDeath(peer, cause, first)) throw cause
+      if (first === undefined) throw cause
+      if (isRefusal(cause) && refusalSuggestsDeath(this.#peers.of(peer), first, performance.now())) throw cause
       throw new NoRoute(first.text, { cause })
     }
   }
@@ -153,43 +136,23 @@ export class Routes implements RelayHistory {
     return await promise.finally(() => timer.stop())
   }
 
-  /** A refusal says something about a peer only if a dial, by either side, has connected the two before. */
-  #suggestsDeath(peer: string, error: unknown, { mayBeAlive, isPartial }: Failure): boolean {
-    if (mayBeAlive || !isRefusal(error)) return false
-    return isPartial === true ? this.#hasJustClosed(peer) : this.#lastRoutes.get(peer)?.kind === 'dialled'
-  }
-
-  #hasJustClosed(peer: string): boolean {
-    const last = this.#lastRoutes.get(peer)
-    return last?.kind === 'dialled' && performance.now() - last.closedAt < JUST_CLOSED_MS
-  }
-
-  /** A call fails only after a search that may ask any relay. */
   async #search(route: RouteParts, peer: string, isCall: boolean): Promise<Found> {
     if (isCall) await route.map.whenKnown(peer)
-    const failure = this.#failures.get(peer)
-    const standsMs = this.#hasJustClosed(peer) && !isCall && failure?.isPartial === true ? REDIALS_MS : NO_ROUTE_MS
-    const isRecent = failure !== undefined && performance.now() - failure.at < standsMs
-    const found = isRecent ? failure : await this.#joinSearch(route, peer, this.#widthOf(route, peer, isCall))
+    const attempt = this.#nextAttempt(route, peer, isCall)
+    if (attempt === 'dial') return undefined
+    if (attempt === 'fail') return this.#peers.of(peer).failure
+    const found = await this.#joinSearch(route, peer, attempt)
     const isPartial = !isConnection(found) && found?.isPartial === true
     return isPartial && isCall ? await this.#joinSearch(route, peer, 'any') : found
   }
 
-  /**
-   * Dozens of roots look for one that has died, and each would otherwise dial eight relays. Their failure ends in a verdict,
-   * so one relay is too few even in an overload: the same firewall may block it. Discovery repeats its other dials.
-   */
-  #widthOf({ map }: RouteParts, peer: string, isCall: boolean): SearchWidth {
-    if (this.#hasJustClosed(peer)) return 'connected'
-    if (isCall) return 'any'
-    if (map.isOverloaded?.() === true) return 'one'
-    return this.#failures.has(peer) ? 'any' : 'connected'
+  #nextAttempt({ map }: RouteParts, peer: string, isCall: boolean): Attempt {
+    const [mayBeRemote, isOverloaded] = [map.mayBeRemote(peer), map.isOverloaded?.() === true]
+    return nextAttempt(this.#peers.of(peer), { now: performance.now(), isCall, mayBeRemote, isOverloaded })
   }
 
   async #joinSearch(route: RouteParts, peer: string, width: SearchWidth): Promise<Found> {
-    const search = this.#searches.get(peer) ?? this.#find(route, peer, width).finally(() => this.#searches.delete(peer))
-    this.#searches.set(peer, search)
-    return await search
+    return await this.#peers.of(peer).share('search', async () => await this.#find(route, peer, width))
   }
 
   async #find(route: RouteParts, peer: string, width: SearchWidth): Promise<Found> {
@@ -199,7 +162,7 @@ export class Routes implements RelayHistory {
       const found = await findRoute(route, peer, width, signal)
       if (signal !== this.#current.signal && !isConnection(found)) return await this.#find(route, peer, width)
       if (found !== undefined && !isConnection(found))
-        setNewest(this.#failures, peer, { ...found, at: performance.now() }, MAX_REMEMBERED_ROUTES)
+        this.#peers.of(peer).failure = { ...found, at: performance.now() }
       return found
     } catch (error) {
       // Loading needs a free file descriptor.
@@ -213,16 +176,17 @@ export class Routes implements RelayHistory {
     if (!this.recent.has(peer) || this.#closing.signal.aborted) return
     const outdated = this.#current
     this.#current = new AbortController()
-    this.#failures.clear()
+    this.#peers.forgetFailures()
     outdated.abort(new Error('a relay has returned'))
   }
 
   #onOpen(connection: Connection): void {
-    const peer = connection.remotePeer.toString()
+    if (this.#route === undefined) return
+    const record = this.#peers.of(connection.remotePeer.toString())
     const relay = relayPeerOf(connection.remoteAddr.toString())
-    this.#failures.delete(peer)
+    record.failure = undefined
     this.#noteRoute(connection)
-    if (relay === undefined || !this.#expected.delete(`${connection.direction} ${relay} ${peer}`)) return
+    if (relay === undefined || !record.expected.delete(`${connection.direction} ${relay}`)) return
     onDemand.add(connection)
     addNewest(this.recent, relay, MAX_RECENT_RELAYS)
   }
@@ -233,7 +197,7 @@ export class Routes implements RelayHistory {
     const address = connection.remoteAddr.toString()
     const isIndirect = isRelayed(address) || punched.has(connection)
     const kind = isIndirect ? 'indirect' : address.startsWith('/unix/') ? 'local' : 'dialled'
-    setNewest(this.#lastRoutes, connection.remotePeer.toString(), { kind, closedAt }, MAX_REMEMBERED_ROUTES)
+    this.#peers.of(connection.remotePeer.toString()).lastRoute = { kind, closedAt }
   }
 }
 
