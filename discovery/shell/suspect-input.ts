@@ -1,7 +1,6 @@
 import type { Connection } from '@libp2p/interface'
 import { relayPeerOf } from '../../node/network/connections/multiaddrs.ts'
-import { onSendProgress } from '../../node/network/connections/send-progress.ts'
-import { onInput } from '../../node/network/libp2p-internals/transport-input.ts'
+import { progressOf } from '../../node/network/connections/progress.ts'
 import type { Network } from '../../node/network/network.ts'
 import type { Liveness } from '../core/state/liveness.ts'
 
@@ -33,19 +32,16 @@ export class SuspectInput {
       if (this.#liveness.suspicions.has(peerId)) this.#onReceived(peerId)
       else stopAll()
     }
-    const senders = this.#carriersOf(connection)
-    const stops = [onInput(connection, report), ...senders.map((sender) => onSendProgress(sender, report))]
+    // What arrives from its relay may be from anybody.
+    const ofRelay = (sign: string): void => (sign === 'acknowledgement' ? report() : undefined)
+    const relay = relayPeerOf(connection.remoteAddr.toString())
+    const carriers = relay === undefined ? [] : this.#network.connectionsTo(relay)
+    const stops = [progressOf(connection).watch(report), ...carriers.map((one) => progressOf(one).watch(ofRelay))]
     const stopAll = (): void => {
       this.#watched.delete(connection)
       connection.removeEventListener('close', stopAll)
       for (const stop of stops) stop()
     }
     connection.addEventListener('close', stopAll)
-  }
-
-  /** The connection itself, or those to its relay. */
-  #carriersOf(connection: Connection): readonly Connection[] {
-    const relay = relayPeerOf(connection.remoteAddr.toString())
-    return relay === undefined ? [connection] : this.#network.connectionsTo(relay)
   }
 }

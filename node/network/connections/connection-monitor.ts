@@ -3,11 +3,11 @@ import type { Connection, Libp2pEvents, Startable, TypedEventTarget } from '@lib
 import { areaLog } from '../../actor/log.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { ping, tcpSocketOf } from '../libp2p-internals/connection-fields.ts'
-import { readTcpTable, type TcpBacklog } from './tcp-table.ts'
+import { type Progress, progressOf, sampleQueues } from './progress.ts'
 import { answers, isReplaced } from './unresponsive-connections.ts'
 
 /** How often an actor checks for dead connections. @limit Internal */
-// A connection that received nothing between two checks is pinged.
+// A connection that made no progress between two checks is pinged.
 export const CONNECTION_CHECK_MS = 5_000
 /** The kernel sends keep-alives on a connection that has been silent this long. @limit Internal */
 // They go on while both event loops are blocked.
@@ -19,8 +19,6 @@ const OVERDUE_CHECKS = 2
  * connection.
  */
 const UNACKNOWLEDGED_CHECKS = 4
-/** A single timeout is ordinary packet loss. */
-const MIN_TCP_TIMEOUTS = 2
 /** An abort without a reason would capture a stack for each answered ping. */
 const SILENCE_ENDED = new DOMException('the connection has answered or closed', 'AbortError')
 
@@ -35,25 +33,22 @@ interface Watched {
   readonly connection: Connection
   readonly peer: string
   readonly socket: Socket
-  /** The socket's byte counts at the last check. */
-  read: number
+  readonly progress: Progress
+  /** The time of its progress, and the bytes that it had written, at the last check. */
+  progressAt: number
   written: number
   silence: Silence | undefined
 }
 
-/** What is known of a connection since it last received anything. */
+/** What is known of a connection since its last progress. */
 class Silence {
   checks = 0
   nextDialAt = OVERDUE_CHECKS
   unacknowledgedChecks = 0
-  /** Whether the ping may only be queued behind data on a slow link. */
-  isSending = false
   readonly comparedWith = new Set<Connection>()
   #hasEnded = false
   /** Made when it is needed, which it is not for an idle connection that answers its pings. */
   #ended: AbortController | undefined
-  /** Bytes that the other end's kernel had acknowledged at the last check, if more were waiting. */
-  #acknowledged: number | undefined
 
   get signal(): AbortSignal {
     this.#ended ??= new AbortController()
@@ -64,15 +59,6 @@ class Silence {
   end(): void {
     this.#hasEnded = true
     this.#ended?.abort(SILENCE_ENDED)
-  }
-
-  /** @param written the bytes that the kernel has taken so far */
-  note(backlog: TcpBacklog | undefined, written: number): void {
-    const before = this.#acknowledged
-    this.#acknowledged = backlog && written - backlog.bytes
-    const timesOut = backlog !== undefined && backlog.timeouts >= MIN_TCP_TIMEOUTS
-    this.isSending = backlog !== undefined && (before === undefined ? !timesOut : this.#acknowledged !== before)
-    this.unacknowledgedChecks = timesOut && !this.isSending ? this.unacknowledgedChecks + 1 : 0
   }
 }
 
@@ -114,7 +100,8 @@ export class ConnectionMonitor implements Startable {
       connection,
       peer: connection.remotePeer.toString(),
       socket,
-      read: 0,
+      progress: progressOf(connection),
+      progressAt: -Infinity,
       written: 0,
       silence: undefined,
     }
@@ -141,19 +128,20 @@ export class ConnectionMonitor implements Startable {
   async #checkAll(): Promise<void> {
     for (const watched of this.#watched.values()) this.#keepAlive(watched)
     // A large table can take longer to read than a check. Further reads would fill the process's thread pool.
-    if (this.#isReadingTable || !this.#watched.values().some(isOverdue)) return
+    const overdue = [...this.#watched.values()].filter(isOverdue)
+    if (this.#isReadingTable || overdue.length === 0) return
     this.#isReadingTable = true
-    const backlogOf = await readTcpTable()
+    await sampleQueues(overdue.map(({ progress }) => progress))
     this.#isReadingTable = false
-    for (const watched of this.#watched.values())
-      if (isOverdue(watched)) this.#examine(watched, backlogOf(watched.socket))
+    for (const watched of overdue)
+      if (isOverdue(watched) && this.#watched.has(watched.connection)) this.#examine(watched)
   }
 
   #keepAlive(watched: Watched): void {
-    const { connection, socket, read, written } = watched
-    watched.read = socket.bytesRead
+    const { connection, socket, progress, progressAt, written } = watched
+    watched.progressAt = progress.at
     watched.written = socket.bytesWritten
-    if (watched.read === read) {
+    if (progress.at === progressAt) {
       watched.silence ??= new Silence()
       watched.silence.checks += 1
       const { silence } = watched
@@ -167,13 +155,15 @@ export class ConnectionMonitor implements Startable {
     if (watched.written === written) void answers(connection, this.#checkMs)
   }
 
-  #examine(watched: Watched, backlog: TcpBacklog | undefined): void {
-    const { connection, socket } = watched
+  #examine(watched: Watched): void {
+    const { connection } = watched
     const silence = watched.silence!
-    silence.note(backlog, socket.bytesWritten - socket.writableLength)
+    const { bytes, timesOut } = watched.progress.queue!
+    silence.unacknowledgedChecks = timesOut ? silence.unacknowledgedChecks + 1 : 0
     if (silence.unacknowledgedChecks >= UNACKNOWLEDGED_CHECKS)
       return abort(connection, 'the other host has stopped acknowledging packets')
-    if (silence.isSending) return
+    // The ping may be queued behind data. Only a second sample shows whether that moves.
+    if (silence.checks === OVERDUE_CHECKS && bytes > 0 && !timesOut) return
     const working = this.#othersOfPeer(watched).filter((other) => !isOverdue(other))
     for (const other of working) void this.#compare(watched, other.connection)
     if (working.length > 0 || silence.checks < silence.nextDialAt) return
@@ -196,7 +186,7 @@ export class ConnectionMonitor implements Startable {
     silence.comparedWith.add(other)
     const replaced = await isReplaced(connection, other, this.#checkMs)
     silence.comparedWith.delete(other)
-    if (replaced && watched.silence === silence && isOverdue(watched) && !silence.isSending)
+    if (replaced && watched.silence === silence && isOverdue(watched))
       abort(connection, 'the peer answers only over another connection, so a NAT or firewall may have dropped this one')
   }
 
@@ -205,8 +195,8 @@ export class ConnectionMonitor implements Startable {
   }
 }
 
-function isOverdue({ silence, socket, read }: Watched): boolean {
-  return silence !== undefined && silence.checks >= OVERDUE_CHECKS && socket.bytesRead === read
+function isOverdue({ silence, progress, progressAt }: Watched): boolean {
+  return silence !== undefined && silence.checks >= OVERDUE_CHECKS && progress.at === progressAt
 }
 
 function abort(connection: Connection, why: string): void {

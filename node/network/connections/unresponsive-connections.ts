@@ -1,8 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection } from '@libp2p/interface'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
-import { onInput } from '../libp2p-internals/transport-input.ts'
-import { onSendProgress } from './send-progress.ts'
+import { progressOf } from './progress.ts'
 
 /** No peer supports this protocol. Its refusal proves a working connection and a running event loop. */
 const PROBE_PROTOCOL = '/greenroom/nothing/1'
@@ -22,18 +21,16 @@ export async function abortUnresponsive(connections: readonly Connection[], with
 
 /** Whether no data moves for `ms` before a probe is answered. On a slow link, the probe waits behind data. */
 async function isSilent(connection: Connection, ms: number): Promise<boolean> {
-  let hasMoved = false
-  const onMoved = (): void => {
-    hasMoved = true
-  }
-  const stops = [onInput(connection, onMoved), onSendProgress(connection, onMoved)]
+  const progress = progressOf(connection)
+  const unwatch = progress.watch()
+  let seenAt = progress.at
   const keepWaiting = (): boolean => {
-    const had = hasMoved
-    hasMoved = false
-    return had
+    const hasMoved = progress.at > seenAt
+    seenAt = progress.at
+    return hasMoved
   }
   const isAnswered = await withLoopTimeout(ms, async (signal) => await probe(connection, signal), { keepWaiting })
-  for (const stop of stops) stop()
+  unwatch()
   return !isAnswered
 }
 

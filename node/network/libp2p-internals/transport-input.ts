@@ -7,16 +7,12 @@ interface TransportInput {
   onTransportClosed: (error?: Error) => void
 }
 
-/** Filled at the first use, so other connections pay nothing. */
 const inputListeners = new WeakMap<TransportInput, Set<() => void>>()
 
-/** Calls back whenever bytes arrive on a connection, until the returned function is called. */
-export function onInput(connection: Connection, listener: () => void): () => void {
+/** Calls back whenever bytes arrive on a connection, for as long as it is open. */
+export function onInput(connection: Connection, listener: () => void): void {
   const input = inputOf(connection)
-  if (input === undefined) return () => {}
-  const listeners = listenersOf(input)
-  listeners.add(listener)
-  return () => void listeners.delete(listener)
+  if (input !== undefined) listenersOf(input).add(listener)
 }
 
 /**
