@@ -33,10 +33,17 @@ export class LocalRoots {
     }
   }
 
-  /** The addresses at which to dial a peer. Only its own address refuses at once when it has died. */
-  dialable(peerId: string, addresses: readonly string[]): readonly string[] {
-    if (!this.#roots.has(peerId) || addresses.every(isRelayed)) return addresses
-    return addresses.filter((address) => !isRelayed(address))
+  /**
+   * The addresses at which to dial a peer. One of this machine needs no relay, and only its own address refuses at once
+   * when it has died. A child's unix socket is tried first anyway.
+   *
+   * @param root the peer's root, if it is known
+   */
+  dialable(peerId: string, addresses: readonly string[], root: string | undefined, ownRoot: string): readonly string[] {
+    const direct = addresses.filter((address) => !isRelayed(address))
+    const isInLocalTree = root === ownRoot || this.#roots.has(root ?? '')
+    const isLocal = this.#roots.has(peerId) || (isInLocalTree && direct.some((address) => address.includes('/tcp/')))
+    return isLocal && direct.length > 0 ? direct : addresses
   }
 
   /** Calls back if a root that was declared dead ran on this machine, and its process is gone. */

@@ -188,7 +188,8 @@ class Shell implements Discovery {
     network.follow(
       (peerId) => this.state.registry.get(peerId)?.addrs,
       (peerId, giveUp) => onAbsenceTimeout(this, peerId, profile.dialTimeout, giveUp),
-      (peerId, addresses) => this.#localRoots.dialable(peerId, addresses),
+      (peerId, addresses) =>
+        this.#localRoots.dialable(peerId, addresses, this.state.registry.get(peerId)?.root, this.root),
     )
     network.idle.start({
       idleMs: profile.linger,

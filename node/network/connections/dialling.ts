@@ -10,7 +10,7 @@ import { MAX_HANDSHAKE_MS } from '../libp2p-internals/inbound-handshakes.ts'
 import { Liveness } from './liveness.ts'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { onAbort } from '../../scopes/on-abort.ts'
-import { ipOf, isOwn, localInterfaces } from './local-interfaces.ts'
+import { ipOf, isOwn, localInterfaces, reachOf } from './local-interfaces.ts'
 import { isExternalAddress, isRelayed, withPeer } from './multiaddrs.ts'
 import { bestOf } from './duplicate-connections.ts'
 import { NoRoute } from './dial-refusal.ts'
@@ -19,7 +19,6 @@ import { SOCKET_CONNECTED } from '../transports/transport-addresses.ts'
 /** Milliseconds that a dial may take, handshake included, unless the peer is alive and busy. */
 export const DIAL_TIMEOUT_MS = 5_000
 
-const UNIX = '/unix/'
 /** Progress events after which only the peer's answer is missing: its system, or its relay, has accepted the connection. */
 const ACCEPTED = new Set([SOCKET_CONNECTED, 'upgrader:encrypt-outbound-connection', 'circuit-relay:open-hop-stream'])
 
@@ -223,7 +222,7 @@ export class Dialling {
   ): Promise<Connection> {
     for (let ms = DIAL_TIMEOUT_MS; ; ms = Math.min(2 * ms, MAX_HANDSHAKE_MS)) {
       const all = this.#filter(peer, latest())
-      const addresses = new Set([...all.filter((address) => address.startsWith(UNIX)), ...dialableFromHere(all)])
+      const addresses = new Set([...all.filter(isUnix), ...dialableFromHere(all)])
       const stalled = new Set<Multiaddr>()
       const dialled = open() ?? (await this.#race(peer, [...addresses], ms, { stalled }).catch(() => undefined))
       const connection = open() ?? dialled
@@ -304,8 +303,8 @@ export class Dialling {
     const known = [...(this.#book(peer) ?? []), ...(this.#dialledWith.get(connection) ?? [])]
     if (known.length === 0 && connection.direction === 'outbound') known.push(connection.remoteAddr.toString())
     const all = this.#filter(peer, [...new Set(known)])
-    const isLocal = connection.remoteAddr.toString().startsWith(UNIX)
-    const addresses = isLocal ? all.filter((address) => address.startsWith(UNIX)) : dialableFromHere(all)
+    const isLocal = isUnix(connection.remoteAddr.toString())
+    const addresses = isLocal ? all.filter(isUnix) : dialableFromHere(all)
     const dialled = await this.#race(peer, addresses, Math.min(ms, MAX_HANDSHAKE_MS), {
       directOnly: true,
       ...(signal && { signal }),
@@ -316,8 +315,8 @@ export class Dialling {
   /** Tries unix sockets first. Another machine's socket does not exist here, so it fails at once. */
   async #dialLocalFirst(peer: string, addresses: readonly string[], limits: DialLimits): Promise<Connection> {
     const { signal } = limits
-    const local = addresses.filter((address) => address.startsWith(UNIX))
-    const rest = addresses.filter((address) => !address.startsWith(UNIX))
+    const local = addresses.filter(isUnix)
+    const rest = (addresses.length < 2 ? addresses : dialableFromHere(addresses)).filter((address) => !isUnix(address))
     if (local.length === 0) return await this.#dialRest(peer, rest, limits)
     try {
       return await this.#dial(peer, local, signal)
@@ -327,8 +326,7 @@ export class Dialling {
     }
   }
 
-  async #dialRest(peer: string, addresses: readonly string[], { signal, isPatient }: DialLimits): Promise<Connection> {
-    const targets = addresses.length < 2 ? addresses : dialableFromHere(addresses)
+  async #dialRest(peer: string, targets: readonly string[], { signal, isPatient }: DialLimits): Promise<Connection> {
     // libp2p dials addresses in turn, so one that drops packets would use the whole timeout. It also ends each dial after 6 s.
     const needsRace = targets.length > 1 || (isPatient && targets.length === 1)
     if (!needsRace || targets.some(needsLookup)) return await this.#dial(peer, targets, signal)
@@ -375,13 +373,20 @@ export class Dialling {
   }
 }
 
-/** Omits the loopback addresses of a peer on another machine, because they would lead to this machine. */
+/** Puts a peer's loopback address first if it runs here. Otherwise omits it, because it would lead to this machine. */
 function dialableFromHere(addresses: readonly string[]): readonly string[] {
   const outside = addresses.filter(isExternalAddress)
   if (outside.length === 0) return addresses
   const own = localInterfaces()
-  const isHere = outside.some((address) => !isRelayed(address) && isOwn(ipOf(address), own))
-  return isHere ? addresses : outside
+  // A relay of this machine may serve others too. But without a unix socket, nothing else shows that a peer runs here.
+  const telling = addresses.some(isUnix) ? outside.filter((address) => !isRelayed(address)) : outside
+  if (!telling.some((address) => isOwn(ipOf(address), own))) return outside
+  const loopback = addresses.filter((address) => reachOf(address, own) === 'loopback')
+  return [...new Set([...loopback, ...addresses])]
+}
+
+function isUnix(address: string): boolean {
+  return address.startsWith('/unix/')
 }
 
 /** Whether libp2p must resolve the address first. */

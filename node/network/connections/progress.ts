@@ -114,10 +114,9 @@ function mayHaveLongQueue({ socket, queue }: Progress): boolean {
   return socket?.destroyed === false && socket.bytesWritten - (queue?.acknowledged ?? 0) >= LONG_QUEUE_BYTES
 }
 
-/** Whether packets that were being lost have arrived, or a long queue drains slowly. */
+/** Whether packets that were being lost have arrived, or a queue drains slowly. */
 function hasMoved(last: SendQueue, next: SendQueue): boolean {
   const bytes = next.acknowledged - last.acknowledged
   if (last.timesOut) return bytes > 0
-  if (last.bytes < LONG_QUEUE_BYTES || bytes < PROGRESS_BYTES) return false
-  return (last.bytes / bytes) * (next.at - last.at) >= SLOW_QUEUE_MS
+  return bytes >= PROGRESS_BYTES && (last.bytes / bytes) * (next.at - last.at) >= SLOW_QUEUE_MS
 }
