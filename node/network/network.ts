@@ -297,7 +297,7 @@ function wrap(
   const duplicates = new DuplicateConnections(node)
   const idle = new IdleConnections(node, dialling, parts.connectionsByPeer)
   monitor.dialAgain = async (...again) => await dialling.dialAgain(...again)
-  monitor.bypass = async (connection) => await routes.bypass(connection)
+  monitor.bypass = async (...silent) => await routes.bypass(...silent)
   renewConnections(
     node,
     async (worn) => await duplicates.replace(worn, async () => await dialling.dialAgain(worn)),

@@ -66,14 +66,14 @@ class Silence {
  * Keeps TCP connections alive through NATs and firewalls, and aborts dead ones. TCP itself would take 15 minutes.
  *
  * A busy peer is silent too, so silence only starts a search for proof. A connection is dead if its peer answers over
- * another one, which is dialled for that purpose. It is also dead if the other end's kernel stops acknowledging, which
+ * another one, which is dialled or relayed for that purpose. It is also dead if the other end's kernel stops acknowledging, which
  * only Linux reveals. A relayed connection ends with the connections that carry it.
  */
 export class ConnectionMonitor implements Startable {
   /** Unset on a node that never dials. */
   dialAgain: DialAgain | undefined
   /** Resolves to whether a connection's peer answers through a relay. Unset on a node that never dials. */
-  bypass: ((connection: Connection) => Promise<boolean>) | undefined
+  bypass: ((connection: Connection, unless?: Promise<unknown>) => Promise<boolean>) | undefined
   readonly #checkMs: number
   readonly #watched = new Map<Connection, Watched>()
   readonly #byPeer = new Map<string, Watched[]>()
@@ -169,13 +169,15 @@ export class ConnectionMonitor implements Startable {
     if (working.length > 0 || silence.checks < silence.nextDialAt) return
     // Each dial waits twice as long, because abandoned sockets fill a busy peer's accept queue.
     silence.nextDialAt = 2 * silence.checks
-    this.dialAgain?.(connection, silence.checks * this.#checkMs, silence.signal).catch(ignore)
-    if (silence.unacknowledgedChecks > 0) void this.#bypass(watched)
+    const dial = this.dialAgain?.(connection, silence.checks * this.#checkMs, silence.signal)
+    // A new connection is compared when it opens, and a failure proves nothing.
+    dial?.catch(ignore)
+    if (!silence.signal.aborted) void this.#bypass(watched, timesOut ? undefined : dial)
   }
 
-  async #bypass(watched: Watched): Promise<void> {
+  async #bypass(watched: Watched, unless: Promise<unknown> | undefined): Promise<void> {
     const { connection, silence } = watched
-    const isRelayed = await this.bypass?.(connection)
+    const isRelayed = await this.bypass?.(connection, unless)
     if (isRelayed === true && watched.silence === silence && isOverdue(watched))
       abort(connection, 'its packets are lost, and the peer answers through a relay')
   }

@@ -82,10 +82,15 @@ export class Routes implements RelayHistory {
     return this.#peers.find(peer)?.failure?.text
   }
 
-  /** Looks for a way around a connection that loses all packets. Returns whether the peer answers through a relay. */
-  async bypass(connection: Connection): Promise<boolean> {
+  /**
+   * Looks for a way around a silent connection. Returns whether the peer answers through a relay.
+   *
+   * @param unless a new dial. If the peer's system accepts it, the link works, and the peer is at most busy.
+   */
+  async bypass(connection: Connection, unless?: Promise<unknown>): Promise<boolean> {
     const peer = connection.remotePeer.toString()
     if (this.#route?.map.mayBeRemote(peer) !== true) return false
+    if (unless !== undefined && !(await this.#needsRelay(peer, unless))) return false
     const found = await this.#search(this.#route, peer, true)
     return isConnection(found) && onDemand.has(found)
   }
@@ -123,7 +128,7 @@ export class Routes implements RelayHistory {
   }
 
   /** Waits until a dial has failed, or is late although the peer's system has not accepted it. */
-  async #needsRelay(peer: string, dial: Promise<Connection>): Promise<boolean> {
+  async #needsRelay(peer: string, dial: Promise<unknown>): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>()
     const start = performance.now()
     const isAccepted = (): boolean => this.#dialling.isAccepted(peer)
