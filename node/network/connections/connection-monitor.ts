@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import type { Connection, Libp2pEvents, Startable, TypedEventTarget } from '@libp2p/interface'
 import { areaLog } from '../../actor/log.ts'
@@ -172,7 +173,8 @@ export class ConnectionMonitor implements Startable {
     const dial = this.dialAgain?.(connection, silence.checks * this.#checkMs, silence.signal)
     // A new connection is compared when it opens, and a failure proves nothing.
     dial?.catch(ignore)
-    if (!silence.signal.aborted) void this.#bypass(watched, timesOut ? undefined : dial)
+    if (dial === undefined || silence.signal.aborted) return
+    void this.#bypass(watched, timesOut ? undefined : Promise.race([once(silence.signal, 'abort'), dial]))
   }
 
   async #bypass(watched: Watched, unless: Promise<unknown> | undefined): Promise<void> {
