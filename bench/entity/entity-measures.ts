@@ -5,7 +5,7 @@ import type { Measure, RowPlan, Target } from '../runner/measure.ts'
 import type { PairName } from '../runner/pair.ts'
 import type { StoreName } from './counters.ts'
 import { JOB_SIZES } from './jobs/loads.ts'
-import { whyNoRedis } from './jobs/redis.ts'
+import { whyNoRedis } from '../../test/support/redis.ts'
 
 type Line = [metric: string, name: string, unit: string, ...Target[]]
 

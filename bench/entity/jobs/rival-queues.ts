@@ -2,7 +2,7 @@
 import { startDatabase } from '../database.ts'
 import { AT_ONCE, launchDbos, load, loadDbos } from '../workflow-rivals.ts'
 import type { Queue } from './loads.ts'
-import { startRedis } from './redis.ts'
+import { startRedis } from '../../../test/support/redis.ts'
 import { work } from './work.ts'
 
 /** DBOS polls a queue each second by default, which would allow only 32 jobs a second. */
