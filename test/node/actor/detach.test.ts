@@ -87,7 +87,9 @@ test('losers that fail once get no warning, even with clean-ups that fail too', 
   here.mesh.act(async () => {
     const lose = async () => {
       await delay(20)
-      await sleep(1).finally(() => sleep(1).finally(() => sleep(1)))
+      await sleep(1)
+        .catch(() => sleep(1))
+        .catch(() => sleep(1))
     }
     let losers!: Promise<unknown[]>
     await moveOnAfter(1, async () => {

@@ -161,44 +161,52 @@ describe.each(kinds)('the stream of $name', (kind) => {
       expect(await stream.next()).toMatchObject({ done: true })
       expect([...running, ...here.lines]).toEqual([])
     }))
+})
 
-  if (!isContext)
-    test('ends its waiting reads at return()', () =>
-      check(async (stream) => {
-        await stream.next()
-        const reads = [stream.next(), stream.next()]
-        await stream.return!()
-        expect(await Promise.all(reads)).toMatchObject([{ done: true }, { done: true }])
-        expect([...running, ...here.lines]).toEqual([])
-      }))
+test.each(kinds.filter(({ isContext }) => isContext !== true))('return() ends the waiting reads of $name', ({ open }) =>
+  here.mesh.act(() =>
+    open(async (stream) => {
+      await stream.next()
+      const reads = [stream.next(), stream.next()]
+      await stream.return!()
+      expect(await Promise.all(reads)).toMatchObject([{ done: true }, { done: true }])
+      expect([...running, ...here.lines]).toEqual([])
+    }),
+  ),
+)
 
-  if (kind.gate !== undefined)
-    test('throws its failure, and is then done unless it is a context', () =>
-      check(async (stream) => {
+test.each(kinds.filter((kind) => kind.gate !== undefined))(
+  'the stream of $name throws its failure, and is then done unless it is a context',
+  (kind) =>
+    here.mesh.act(() =>
+      kind.open(async (stream) => {
         await stream.next()
         gate(kind.gate!).reject(new RangeError('broken'))
         const failure = await failureOf(stream.next())
         expect(String(failure)).toContain('broken')
-        expect(await stream.next().catch((error: unknown) => error)).toEqual(isContext ? failure : { done: true })
+        expect(await stream.next().catch((error: unknown) => error)).toEqual(kind.isContext ? failure : { done: true })
         await stream.return!()
         expect(here.lines).toEqual([])
-      }))
+      }),
+    ),
+)
 
-  if (!kind.name.includes('pool'))
-    test('keeps throwing after the block that opened it was cancelled', () =>
-      here.mesh.act(async () => {
-        let left!: Stream
-        await cancelScope((scope) =>
-          kind.open(async (stream) => {
-            left = stream
-            await stream.next()
-            scope.cancel()
-          }),
-        )
-        for (const read of [1, 2])
-          expect(await failureOf(left.next()), `read ${read}`).toMatchObject({ code: 'CANCELLED' })
-      }))
-})
+test.each(kinds.filter(({ name }) => !name.includes('pool')))(
+  'the stream of $name keeps throwing after the block that opened it was cancelled',
+  ({ open }) =>
+    here.mesh.act(async () => {
+      let left!: Stream
+      await cancelScope((scope) =>
+        open(async (stream) => {
+          left = stream
+          await stream.next()
+          scope.cancel()
+        }),
+      )
+      for (const read of [1, 2])
+        expect(await failureOf(left.next()), `read ${read}`).toMatchObject({ code: 'CANCELLED' })
+    }),
+)
 
 test('a stream bounds its waiting reads', () =>
   here.mesh.act(async () => {
