@@ -7,6 +7,7 @@ import { warnOften } from '../node/actor/warn-rarely.ts'
 import type { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { isAnyCancellationError } from '../node/scopes/cancellation-errors.ts'
 import { OpenCall, OpenResource, type OpenWork, type WorkList } from '../node/scopes/open-work.ts'
+import { StreamUsage } from '../rpc/streams/stream-usage.ts'
 import { ReturnedWork } from './returned-work.ts'
 import { listWork } from './runtime/unfinished-work.ts'
 
@@ -68,9 +69,23 @@ export async function endOpenWork(nursery: EndingNursery, returned: unknown): Pr
   const moved = unreturned()
   warnOfMoved(nursery, moved)
   work.passOn()
-  // A returned download may have had nothing to do with these.
-  const doubtful = moved.filter((one) => one instanceof OpenResource).filter((one) => kept.mayInclude(one))
-  if (doubtful.length > 0) void kept.untilWrappersEnd().then(async () => await closeIdle(nursery, doubtful))
+  void closeAfterDownload(nursery, kept, moved)
+}
+
+/** Closes the streams that the body has read, and that nobody has touched again by the end of the download that it returns. */
+async function closeAfterDownload(
+  nursery: EndingNursery,
+  kept: ReturnedWork,
+  moved: readonly OpenWork[],
+): Promise<void> {
+  const peeked = moved
+    .filter((one) => one instanceof StreamUsage)
+    .filter((one) => one.reads > 0 && kept.mayInclude(one))
+  if (peeked.length === 0) return
+  const readsBefore = peeked.map(({ reads }) => reads)
+  await kept.untilWrappersEnd()
+  const untouched = peeked.filter(({ reads }, index) => reads === readsBefore[index])
+  await closeIdle(nursery, untouched)
 }
 
 async function waitForCalls({ name, scope }: EndingNursery, calls: readonly OpenCall[]): Promise<void> {

@@ -19,12 +19,15 @@ export class ReturnedWork {
   readonly #wrapped: OpenWork | undefined
 
   constructor(value: unknown, open: readonly OpenWork[]) {
-    const found = objectsIn(value)
+    const plain = objectsIn(value, fieldsOf)
+    // These are often large caches, so they have a bound of their own, and their other promises do not count.
+    const collections = [...plain].filter((one) => types.isMap(one) || types.isSet(one))
+    const found = plain.union(objectsIn(collections, entriesOf))
     const handles = new Set(open.map(({ handle }) => handle))
     const foreign = [...found].filter((one) => !handles.has(one) && dependenciesOf(one).length === 0)
     const others = open.filter((one) => one instanceof StreamUsage).filter(({ handle }) => !found.has(handle!))
     this.#found = found
-    this.#wrapsCalls = foreign.some(types.isPromise)
+    this.#wrapsCalls = foreign.some((one) => types.isPromise(one) && plain.has(one))
     this.#wrappers = foreign.filter(isForeignStream)
     this.#wrapped = this.#wrappers.length > 0 && others.length === 1 && others[0]!.isLoop ? others[0] : undefined
   }
@@ -44,8 +47,8 @@ export class ReturnedWork {
   }
 }
 
-/** The objects in a value, through arrays, maps, sets and plain objects, and those on which they depend. It runs no user code. */
-function objectsIn(value: unknown): Set<object> {
+/** The objects in a value, and those on which they depend. It runs no user code. */
+function objectsIn(value: unknown, partsOf: (object: object) => readonly unknown[]): Set<object> {
   // A Set iterates over later additions too, and stops cycles.
   const found = new Set<object>()
   const add = (part: unknown): void => {
@@ -55,7 +58,7 @@ function objectsIn(value: unknown): Set<object> {
   for (const one of found) {
     for (const needed of dependenciesOf(one)) add(needed)
     if (found.size >= MAX_SEARCHED_OBJECTS) continue
-    for (const field of fieldsOf(one)) {
+    for (const field of partsOf(one)) {
       if (found.size >= MAX_SEARCHED_OBJECTS) break
       add(field)
     }
@@ -65,18 +68,23 @@ function objectsIn(value: unknown): Set<object> {
 
 function fieldsOf(object: object): readonly unknown[] {
   if (Array.isArray(object)) return object
-  if (types.isSet(object)) return [...Set.prototype.values.call(object)]
-  if (types.isMap(object)) return [...Map.prototype.values.call(object), ...Map.prototype.keys.call(object)]
   const prototype: unknown = Object.getPrototypeOf(object)
   // Comparing with `Object.prototype` would fail in another realm, as under jest.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return []
   return Object.keys(object).map((key) => Object.getOwnPropertyDescriptor(object, key)!.value as unknown)
 }
 
+function entriesOf(object: object): readonly unknown[] {
+  if (types.isSet(object)) return [...Set.prototype.values.call(object).take(MAX_SEARCHED_OBJECTS)]
+  if (!types.isMap(object)) return fieldsOf(object)
+  return [...Map.prototype.entries.call(object).take(MAX_SEARCHED_OBJECTS)].flat()
+}
+
 function untilEnded(wrapper: object): Promise<unknown> {
   return new Promise((resolve) => {
     // `finished` would listen for a Node stream's error, and so hide it.
-    if (wrapper instanceof Readable) wrapper.once('close', resolve)
+    if (wrapper instanceof Readable && wrapper.closed) resolve(undefined)
+    else if (wrapper instanceof Readable) wrapper.once('close', resolve)
     else if (wrapper instanceof ReadableStream) finished(wrapper, resolve)
   })
 }

@@ -19,11 +19,9 @@ const tenants = new WeakMap<CancelScope, Tenant>()
 const machines = new WeakMap<CancelScope, SimulatedMachine>()
 let isShared = false
 const checkpointCounts = new WeakMap<Cancelled, number>()
-/** The reasons of the cancelled blocks that have ended. */
-const endedCancels = new WeakSet<Cancelled>()
 /** The reasons that have aborted a signal. No other cancel can have reached a library. */
 export const signalledCancels: WeakSet<Cancelled> = new WeakSet()
-let onLateWork: ((scope: CancelScope, reason: Cancelled) => void) | undefined
+let onLateWork: ((scope: CancelScope, block: CancelScope) => void) | undefined
 
 /** One of several actors that share a process. */
 export interface Tenant {
@@ -67,6 +65,7 @@ export class CancelScope extends CancelListener {
   #beside: CancelScope | undefined
   /** The parent, once the block has ended. */
   #heir: CancelScope | undefined
+  #hasEnded = false
 
   constructor(parent?: CancelScope) {
     super()
@@ -214,7 +213,9 @@ export class CancelScope extends CancelListener {
   /** @throws Cancelled when this scope is cancelled */
   throwIfCancelled(): void {
     const { reason } = this
-    if (reason !== undefined) throw reason
+    if (reason === undefined) return
+    this.#noteNewWork()
+    throw reason
   }
 
   /**
@@ -225,7 +226,6 @@ export class CancelScope extends CancelListener {
     const { reason } = this
     if (reason === undefined) return
     checkpointCounts.set(reason, failedCheckpoints(reason) + 1)
-    this.#noteNewWork()
     await this.finalCheckpoint()
   }
 
@@ -233,6 +233,7 @@ export class CancelScope extends CancelListener {
   async finalCheckpoint(): Promise<void> {
     const { reason } = this
     if (reason === undefined) return
+    this.#noteNewWork()
     await nextTurn()
     throw reason
   }
@@ -258,7 +259,7 @@ export class CancelScope extends CancelListener {
 
   /** Detaches the scope from its parent and its listeners. Use {@link end} if the user's code has run in it. */
   close(): void {
-    if (this.#own !== undefined) endedCancels.add(this.#own)
+    this.#hasEnded = true
     this.#deadline = Number.POSITIVE_INFINITY
     this.unlink()
     this.release()
@@ -269,7 +270,7 @@ export class CancelScope extends CancelListener {
    * cancelled scope stays cancelled, or the loser of a race would come back to life.
    */
   end(): void {
-    if (this.#own !== undefined) endedCancels.add(this.#own)
+    this.#hasEnded = true
     this.unlink()
     this.deadline = Number.POSITIVE_INFINITY
     if (this.#reason !== undefined || this.#heir !== undefined) return
@@ -318,7 +319,9 @@ export class CancelScope extends CancelListener {
   }
 
   #noteNewWork(): void {
-    if (this.#reason !== undefined && endedCancels.has(this.#reason)) onLateWork?.(this, this.#reason)
+    if (this.#reason === undefined) return
+    const block = this.lineage().findLast((one) => one.#reason === this.#reason)!
+    if (block.#hasEnded) onLateWork?.(this, block)
   }
 }
 

@@ -4,6 +4,7 @@ import { currentScope, signalledCancels } from './cancel-scope.ts'
 
 /** Node's and axios's codes for an aborted signal. Most libraries use the web's name `AbortError` instead. */
 const ABORT_CODES = new Set<unknown>(['ABORT_ERR', 'ERR_CANCELED'])
+const shielded = new WeakSet<Error>()
 
 /** Whether an error only reports this cancellation, by {@link isReason}, or is an aggregate of such. Never throws. */
 export function isCancellationError(error: unknown, reason: Cancelled | undefined): boolean {
@@ -11,12 +12,17 @@ export function isCancellationError(error: unknown, reason: Cancelled | undefine
 }
 
 /**
- * Whether an error's first cause is the reason of a cancel. Some libraries drop the reason, so an abort without a cause
- * counts too, if this cancel has aborted a signal.
+ * Whether an error's first cause is the reason of a cancel. Some libraries drop the reason, so a bare abort counts too,
+ * if this cancel has aborted a signal.
  */
 export function isReason(error: unknown, reason: Cancelled): boolean {
-  const first = firstCause(error)
-  return first === reason || (isAbort(first) && signalledCancels.has(reason))
+  if (consistsOf(error, (one) => one === reason, causesOf)) return true
+  return isAbort(error) && !isError(error.cause) && signalledCancels.has(reason) && !shielded.has(error)
+}
+
+/** Notes the error of a shield that no cancel has reached, and so none has caused. */
+export function noteShielded(error: unknown): void {
+  if (isAbort(error)) shielded.add(error)
 }
 
 /** Whether an error only reports cancellations, of any scope. Such an unhandled rejection is not a failure. */
@@ -26,7 +32,7 @@ export function isAnyCancellationError(error: unknown): boolean {
 }
 
 /** Whether an error, or every error that it aggregates, passes a test. False if inspecting the error throws. */
-export function consistsOf(error: unknown, test: (error: unknown) => boolean): boolean {
+export function consistsOf(error: unknown, test: (error: unknown) => boolean, inside = partsOf): boolean {
   try {
     let passed = false
     // A Set iterates over later additions too, and stops cycles.
@@ -36,7 +42,7 @@ export function consistsOf(error: unknown, test: (error: unknown) => boolean): b
         passed = true
         continue
       }
-      const parts = partsOf(one)
+      const parts = inside(one)
       if (parts.length === 0) return false
       for (const part of parts) held.add(part)
     }
@@ -60,13 +66,10 @@ function isAbort(error: unknown): error is Error {
   return isError(error) && (error.name === 'AbortError' || ABORT_CODES.has((error as NodeJS.ErrnoException).code))
 }
 
-/** Follows the causes up to one of our own errors, which says what it means whatever has caused it. */
-function firstCause(error: unknown): unknown {
-  // A Set iterates over later additions too, and stops cycles.
-  const chain = new Set([error])
-  for (const one of chain)
-    if (isError(one) && !(one instanceof GreenroomError) && isError(one.cause)) chain.add(one.cause)
-  return [...chain].at(-1)
+/** Our own errors say what they mean, whatever has caused them. So do the parts of an aggregate. */
+function causesOf(error: unknown): readonly unknown[] {
+  const parts = partsOf(error)
+  return parts.length > 0 || !isError(error) || error instanceof GreenroomError ? parts : [error.cause]
 }
 
 /** The errors inside an AggregateError or a SuppressedError. */

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { noteBlockEnd } from './block-ends.ts'
 import { CancelScope, currentScope } from './cancel-scope.ts'
-import { isCancellationError, noteInterrupted } from './cancellation-errors.ts'
+import { isCancellationError, noteInterrupted, noteShielded } from './cancellation-errors.ts'
 import { now, startTimer, stopTimer } from './clock.ts'
 import { DeadlineExceeded, InvalidArgument } from '../errors/errors.ts'
 import { trackTask } from './open-tasks.ts'
@@ -31,7 +31,7 @@ export type CancelScopeHandle = Pick<CancelScope, 'cancel' | 'cancelled' | 'sign
  * that it has begun, go on under the nearest open block, and are cancelled with that. Its signal never aborts.
  *
  * - An error counts as the cancel if the `Cancelled` is its first `cause`. So does an `AbortError` or an `ERR_CANCELED`
- *   without a cause, once the cancel has aborted a signal.
+ *   without a cause, once the cancel has aborted a signal, unless it comes out of a `shield`.
  * - A function that swallows `Cancelled` and returns counts as successful. Its scope or call returns the value.
  * - A loop that swallows every cancellation never ends. It does not starve other tasks, because a cancel point rejects
  *   only after a turn of the event loop.
@@ -141,6 +141,9 @@ export async function shield<T>(ms: number, body: () => T | Promise<T>): Promise
   return await trackTask(scope, 'a shield', async () => {
     try {
       return await scope.run(async () => await body())
+    } catch (error) {
+      if (!scope.cancelled) noteShielded(error)
+      throw error
     } finally {
       stopTimer(timer)
       unlink?.()

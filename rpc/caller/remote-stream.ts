@@ -1,7 +1,6 @@
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied, type ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
-import { atCallSite } from '../codec/call-site.ts'
 import { isTooLarge } from '../codec/heap-budget.ts'
 import { cutError } from '../streams/stream-cut.ts'
 import { DONE, type Next } from '../streams/stream-reader.ts'
@@ -114,7 +113,7 @@ export class RemoteStream<T> extends CallStream<T> {
   }
 
   protected override explain(error: unknown): unknown {
-    return atCallSite(this.#scope.explain(error))
+    return this.#scope.explain(error)
   }
 
   /** The outcome of the call, when there is one, explains a broken stream better than the stream can. */

@@ -1,6 +1,7 @@
 // Checks the items of a stream argument, and the messages that a context receives, as the function reads them.
 import { aboutRequest } from '../../node/errors/error-source.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeIssues } from './check-arguments.ts'
 import type { StandardSchema } from './standard-schema.ts'
 import { validate } from './validate.ts'
@@ -49,10 +50,12 @@ export function withCheckedMessages(
 /** @param name names an item by its number, from 1 */
 function counting(schema: StandardSchema, name: (item: number) => string, fields: object): Check {
   let count = 0
+  // A read's cancel must not lose the item that it has taken.
+  const scope = currentScope()
   return async (given) => {
     count += 1
     const item = count
-    const result = await validate(schema, given)
+    const result = await scope.run(validate, schema, given)
     if (result.issues === undefined) return result.value
     const { issues, text } = describeIssues(result.issues)
     throw aboutRequest(

@@ -26,8 +26,8 @@ export function runInterceptors(
       return given.meta
     },
     set meta(meta: CallMeta) {
-      if (typeof meta !== 'object' || meta === null)
-        throw new InvalidArgument('call.meta takes an object, as in call.meta = { token }')
+      if (Object.prototype.toString.call(meta) !== '[object Object]')
+        throw new InvalidArgument('call.meta takes a plain object, as in call.meta = { token }')
       // Later interceptors must not write into an object that other calls share.
       given.meta = { ...meta }
     },

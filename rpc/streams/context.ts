@@ -88,7 +88,7 @@ export function channelStream<Send, Receive>(
   channel: Channel,
   explain: (error: unknown, isSend: boolean) => Promise<unknown>,
 ): ContextStream<Send, Receive> {
-  const reader = new MessageReader<Receive>(channel, async (error) => atCallSite(await explain(error, false)))
+  const reader = new MessageReader<Receive>(channel, async (error) => await explain(error, false))
   const next = (): Promise<Next<Receive>> => reader.next()
   return {
     next,

@@ -1,4 +1,3 @@
-import { areaLog } from '../../node/actor/log.ts'
 import { logLostError } from '../../node/actor/lost-errors.ts'
 import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
 
@@ -27,7 +26,7 @@ export function addObservableInterop(prototype: Closable): void {
 }
 
 export function isObserver(value: unknown): value is StreamObserver<never> {
-  return typeof value === 'function' || typeof (value as Partial<Observer<never>> | undefined)?.next === 'function'
+  return typeof value === 'function' || ['next', 'error', 'complete'].some((name) => name in Object(value))
 }
 
 /** Pushes the items to an observer, until it unsubscribes. */
@@ -37,7 +36,7 @@ export function observe(items: Closable, given: StreamObserver<never>): { unsubs
   const unsubscribe = (): void => {
     if (isClosed) return
     isClosed = true
-    items.return().catch((error: unknown) => areaLog('rpc').warn('a stream failed after it was unsubscribed', error))
+    items.return().catch((error: unknown) => logLostError('a stream failed after it was unsubscribed', error))
   }
   const forward = async (): Promise<void> => {
     try {
@@ -51,7 +50,7 @@ export function observe(items: Closable, given: StreamObserver<never>): { unsubs
       if (isClosed) return
       if (observer.error !== undefined) observer.error(error)
       else if (!isAnyCancellationError(error))
-        logLostError('a stream has failed, and its observer takes no errors', error)
+        logLostError('a stream or its observer has failed, and that has no error()', error)
     } finally {
       unsubscribe()
     }

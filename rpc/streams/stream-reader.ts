@@ -4,6 +4,7 @@ import { MAX_WAITERS } from '../../node/async/wait-queue.ts'
 import { Cancelled, DeadlineExceeded, InvalidArgument } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
+import { atCallSite } from '../codec/call-site.ts'
 import { addObservableInterop } from './observable.ts'
 import { closedError, StreamUsage } from './stream-usage.ts'
 
@@ -52,7 +53,7 @@ export abstract class StreamReader<T> implements AsyncIterableIterator<T, undefi
   /** Whether the end has reached a read, or the source is being stopped. */
   #isOver = false
   #stopping: Promise<void> | undefined
-  /** The same promise, if its error is for the readers, because nobody has called `return()`. */
+  /** The same promise, while its error is due to a read, because nobody has called `return()`. */
   #aborting: Promise<void> | undefined
   /** The cancel reason if the consumer left early, which is not a failure. */
   #left: Cancelled | undefined
@@ -99,6 +100,7 @@ export abstract class StreamReader<T> implements AsyncIterableIterator<T, undefi
    */
   next(): Promise<IteratorResult<T, undefined>> {
     const reader = currentScope()
+    this.#usage.reads += 1
     try {
       // A queued item needs no further promise. Nearly all items take this path.
       const result = reader.cancelled || this.isAwaited ? undefined : this.#take()
@@ -286,13 +288,15 @@ export abstract class StreamReader<T> implements AsyncIterableIterator<T, undefi
   }
 
   async #untilStopped(): Promise<void> {
-    // The caller of `return()` gets that error.
-    await (this.#aborting ?? this.#stopping?.catch(() => {}))
+    const aborting = this.#aborting
+    this.#aborting = undefined
+    // Otherwise an earlier read, or the caller of `return()`, gets that error.
+    await (aborting ?? this.#stopping?.catch(() => {}))
   }
 
   async #throw(error: unknown): Promise<never> {
     if (this.#options.doing !== undefined) noteInterrupted(error, this.#options.doing)
-    throw await this.explain(error)
+    throw atCallSite(await this.explain(error))
   }
 
   #logFailure(error: unknown): void {

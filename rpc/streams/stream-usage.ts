@@ -10,6 +10,8 @@ const UNREAD_FAILURE_MS = 5_000
 export class StreamUsage extends OpenResource {
   readonly what: string
   isLoop = false
+  /** The reads that have begun so far. */
+  reads = 0
   /** Reads and other waits in progress. */
   waiting = 0
   /** Set once its clean-up has begun. */

@@ -1,4 +1,5 @@
 // What a nursery does with the calls, streams and contexts that its code leaves open.
+import { once } from 'node:events'
 import { Readable } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
@@ -253,6 +254,36 @@ test('the only stream is not kept in silence for a download that is not reading 
     expect(here.lines).toHaveLength(1)
     download.destroy()
     await eventually('the producer has ended', () => running.size === 0)
+  })
+})
+
+test('the end of a download closes no stream that is read meanwhile, or has never been read', async () => {
+  await here.mesh.act(async () => {
+    const { download, take } = await openNursery(async () => {
+      const streams = [here.portal.run(rows, 'r'), here.portal.run(rows, 'r')] as const
+      await streams[0].next()
+      return { download: Readable.from(['a']), take: () => streams }
+    })
+    const [started, unread] = take()
+    gate('r').resolve()
+    await started.next()
+    await Promise.all([once(download, 'close'), download.toArray()])
+    await nextTurn()
+    expect([await Array.fromAsync(started), await Array.fromAsync(unread)]).toEqual([[2], [0, 1, 2]])
+  })
+})
+
+test("a returned cache hides no stream, and its promises do not stand for the nursery's calls", async () => {
+  const cache = new Map(Array.from({ length: 30_000 }, (_, n) => [n, Promise.resolve(n)]))
+  await here.mesh.act(async () => {
+    const { out } = await openNursery(() => {
+      void here.portal.run(work, 'w')
+      openLater('w')
+      return { cache, out: { stream: here.portal.run(rows, 'r') } }
+    })
+    expect([...finished, ...here.lines]).toEqual(['w'])
+    expect(await out.stream.next()).toEqual({ done: false, value: 0 })
+    await out.stream.return()
   })
 })
 

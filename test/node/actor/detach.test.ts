@@ -10,9 +10,10 @@ import {
   moveOnAfter,
   openNursery,
   service,
+  shield,
   sleep,
 } from '../../../index.ts'
-import { deadlines, finished, gate, rows, work } from '../../nursery/fixtures/desk.ts'
+import { book, deadlines, finished, gate, rows, seats, work } from '../../nursery/fixtures/desk.ts'
 import { begun, logged, useDeskMesh } from '../../nursery/support/desk-mesh.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -66,6 +67,8 @@ test.each<[string, () => unknown]>([
   ['calls a portal', () => here.portal.run(work, 'w')],
   ['calls a service', () => service('desks').run(work, 'w')],
   ['reads a stream', () => here.portal.run(rows, 'r').next()],
+  ['calls an entity', () => seats.get('7A').run(book, 'w')],
+  ['opens a nursery', () => openNursery(() => {})],
   ['takes the signal', () => currentSignal().throwIfAborted()],
 ])('a timer of a cancelled block that %s gets one warning, which names detach', async (_, tick) => {
   const failures: unknown[] = []
@@ -97,5 +100,14 @@ test('losers that fail once get no warning, even with clean-ups that fail too', 
       await sleep(Infinity)
     })
     expect(await losers).toHaveLength(100)
+    expect(here.lines).toEqual([])
+  }))
+
+test('a cancelled block that is still open gets no warning, also after its shield has run out', () =>
+  here.mesh.act(async () => {
+    await moveOnAfter(1, async () => {
+      await failureOf(shield(5, () => sleep(Infinity)))
+      for (let n = 0; n < 5; n++) await Promise.all([delay(160), failureOf(sleep(1))])
+    })
     expect(here.lines).toEqual([])
   }))

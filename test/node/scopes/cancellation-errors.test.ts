@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { useTestMesh } from '../../nursery/support/test-mesh.ts'
-import { cancelScope, currentSignal, failAfter, moveOnAfter, openNursery } from '../../../index.ts'
+import { cancelScope, currentSignal, failAfter, moveOnAfter, openNursery, shield } from '../../../index.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { isCancellationError, isAnyCancellationError } from '../../../node/scopes/cancellation-errors.ts'
 import { Cancelled, DeadlineExceeded } from '../../../node/errors/errors.ts'
@@ -32,6 +32,7 @@ describe('isCancellationError', () => {
     ['an AggregateError with one real failure in it', new AggregateError([reason, new Error('boom')])],
     ['a SuppressedError whose clean-up really failed', suppressed(new Error('boom'), reason)],
     ['a SuppressedError whose block really failed', suppressed(reason, new Error('boom'))],
+    ['a failure that names the reason as its cause', new AggregateError([new Error('boom')], '', { cause: reason })],
     ['an empty AggregateError', new AggregateError([])],
     ['an error that holds nothing but itself', holdingItself()],
     ['an AggregateError whose errors are missing', Object.setPrototypeOf(new Error('x'), AggregateError.prototype)],
@@ -58,7 +59,7 @@ describe.each<[string, (reason: unknown) => Error]>([
   ['has the reason as its cause', (cause) => new Error('the command was stopped', { cause })],
   ['has the code ERR_CANCELED', () => Object.assign(new Error('canceled'), { code: 'ERR_CANCELED' })],
   ['is an AbortError without the reason', () => new DOMException('aborted', 'AbortError')],
-  ['wraps an AbortError', () => new Error('the request failed', { cause: abortError(undefined) })],
+  ['wraps an aggregate', (reason) => new Error('no mirror', { cause: new AggregateError([reason, reason]) })],
 ])("a library's error that %s", (_, error) => {
   test('ends moveOnAfter quietly, and is the cause of the error of failAfter', async () => {
     expect(await moveOnAfter(1, () => request(error))).toMatchObject({ cancelled: true })
@@ -95,6 +96,17 @@ test.each<[string, () => Error]>([
     throw makeError()
   })
   expect(await failureOf(failing)).toMatchObject({ name: 'AbortError' })
+})
+
+test.each<[string, () => unknown]>([
+  ['in a shield', () => shield(60_000, () => AbortSignal.abort().throwIfAborted())],
+  [
+    'that an error of its own wraps',
+    () => Promise.reject(new Error('no refund', { cause: AbortSignal.abort().reason })),
+  ],
+])("a clean-up's own abort %s stays a failure", async (_, cleanUp) => {
+  const failing = moveOnAfter(1, () => request(abortError).finally(cleanUp))
+  expect(await failureOf(failing)).toBeInstanceOf(Error)
 })
 
 describe('isAnyCancellationError', () => {

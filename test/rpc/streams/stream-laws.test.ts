@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import {
   batch,
   cancelScope,
+  type CancelScopeHandle,
   fanOut,
   mapConcurrent,
   merge,
@@ -207,6 +208,23 @@ test.each(kinds.filter(({ name }) => !name.includes('pool')))(
         expect(await failureOf(left.next()), `read ${read}`).toMatchObject({ code: 'CANCELLED' })
     }),
 )
+
+describe.each<[string, () => Stream]>([
+  ['a portal', () => here.portal.run(rows, 'r', 'failing')],
+  ['a service', () => service('desks').run(rows, 'r', 'failing')],
+  ['merge', () => merge(here.portal.run(rows, 'r', 'failing'))],
+])('the stream of %s whose clean-up fails', (_, open) => {
+  test("throws that once, with the reader's line", () =>
+    here.mesh.act(async () => {
+      const stream = open()
+      gate('r clean-up').resolve()
+      const readAll = async (scope: CancelScopeHandle) => {
+        for await (const _item of stream) setTimeout(() => scope.cancel(), 5)
+      }
+      expect(await failureOf(cancelScope(readAll))).toMatchObject({ stack: expect.stringMatching(/commit[^]*readAll/) })
+      expect(await failureOf(stream.next())).toMatchObject({ code: 'STREAM_CLOSED' })
+    }))
+})
 
 test('a stream bounds its waiting reads', () =>
   here.mesh.act(async () => {
