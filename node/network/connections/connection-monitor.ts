@@ -170,11 +170,15 @@ export class ConnectionMonitor implements Startable {
     if (working.length > 0 || silence.checks < silence.nextDialAt) return
     // Each dial waits twice as long, because abandoned sockets fill a busy peer's accept queue.
     silence.nextDialAt = 2 * silence.checks
-    const dial = this.dialAgain?.(connection, silence.checks * this.#checkMs, silence.signal)
-    // A new connection is compared when it opens, and a failure proves nothing.
-    dial?.catch(ignore)
-    if (dial === undefined || silence.signal.aborted) return
-    void this.#bypass(watched, timesOut ? undefined : Promise.race([once(silence.signal, 'abort'), dial]))
+    const { signal } = silence
+    if (this.dialAgain === undefined || signal.aborted) return
+    const dial = Promise.race([
+      once(signal, 'abort'),
+      this.dialAgain(connection, silence.checks * this.#checkMs, signal),
+    ])
+    // A new connection is compared when it opens, and a failure alone proves nothing.
+    dial.catch(ignore)
+    void this.#bypass(watched, timesOut ? undefined : dial)
   }
 
   async #bypass(watched: Watched, unless: Promise<unknown> | undefined): Promise<void> {
