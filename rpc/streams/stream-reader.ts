@@ -1,5 +1,4 @@
 import { isOwnFailure, logLostError } from '../../node/actor/lost-errors.ts'
-import { Fifo } from '../../node/async/fifo.ts'
 import { MAX_WAITERS } from '../../node/async/wait-queue.ts'
 import { Cancelled, DeadlineExceeded, InvalidArgument } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
@@ -25,9 +24,11 @@ export interface ReaderOptions {
   readonly repeats?: (failure: unknown) => boolean
 }
 
-/** A pending `next()`. It resolves with `undefined` if it is cancelled, or the stream is closed. */
-interface Read<T> extends PromiseWithResolvers<Next<T> | undefined> {
+/** A pending `next()`. */
+interface Read<T> {
   readonly scope: CancelScope
+  /** It gets `undefined` if it is cancelled, or the stream is closed. */
+  settle(result: Next<T> | Promise<never> | undefined): void
 }
 
 /**
@@ -46,7 +47,7 @@ export abstract class StreamReader<T> implements AsyncIterableIterator<T, undefi
 
   readonly #options: ReaderOptions
   readonly #usage: StreamUsage
-  readonly #reads = new Fifo<Read<T>>()
+  readonly #reads: Read<T>[] = []
   #isPulling = false
   /** The outcome of a pull, until a read takes it. */
   #pulled: { readonly result: Next<T> } | { readonly error: unknown } | undefined
@@ -140,7 +141,7 @@ export abstract class StreamReader<T> implements AsyncIterableIterator<T, undefi
 
   /** Whether a `next()` is pending. */
   protected get isAwaited(): boolean {
-    return this.#reads.size > 0
+    return this.#reads.length > 0
   }
 
   /** Takes a ready result of a stream that is the source of another. */
@@ -154,9 +155,9 @@ export abstract class StreamReader<T> implements AsyncIterableIterator<T, undefi
       try {
         const result = this.#take()
         if (result === undefined && !this.#isOver) return this.#ask()
-        this.#reads.shift()?.resolve(result)
+        this.#reads.shift()?.settle(result)
       } catch (error) {
-        this.#reads.shift()?.reject(error)
+        this.#reads.shift()?.settle(Promise.reject(error))
       }
     }
     this.onIdle()
@@ -208,8 +209,7 @@ export abstract class StreamReader<T> implements AsyncIterableIterator<T, undefi
 
   #ask(): void {
     if (this.#isPulling) return
-    const [read] = this.#reads.members()
-    const { scope } = read!
+    const { scope } = this.#reads[0]!
     const pulling = scope.run(() => this.pull())
     this.#isPulling = pulling !== undefined
     pulling?.then(
@@ -244,17 +244,24 @@ export abstract class StreamReader<T> implements AsyncIterableIterator<T, undefi
   }
 
   #waitForResult(scope: CancelScope): Promise<Next<T> | undefined> {
-    if (this.#reads.size >= MAX_WAITERS)
+    if (this.#reads.length >= MAX_WAITERS)
       throw new InvalidArgument(`more than ${MAX_WAITERS} reads wait on ${this.#usage.what}`)
-    const read = { ...Promise.withResolvers<Next<T> | undefined>(), scope }
-    this.#reads.push(read)
+    const { promise, resolve } = Promise.withResolvers<Next<T> | undefined>()
     const unlink = scope.onCancel(() => {
-      this.#reads.remove(read)
-      read.resolve(undefined)
+      this.#reads.splice(this.#reads.indexOf(read), 1)
+      resolve(undefined)
       if (!this.isAwaited) this.onIdle()
     })
+    const read: Read<T> = {
+      scope,
+      settle(result) {
+        unlink()
+        resolve(result)
+      },
+    }
+    this.#reads.push(read)
     this.#ask()
-    return read.promise.finally(unlink)
+    return promise
   }
 
   #onReadCancelled(reason: Cancelled): void {

@@ -118,11 +118,13 @@ describe.skipIf(reason !== undefined)(
       const [hub, spare, one, two] = machines.hosts as [Host, Host, Host, Host]
       machines.network.split([one], [two])
       const up = await startUp(machines, hub)
-      await joinWithChild(machines, spare, hub, { name: 'spare', listen })
       const a = await joinWithChild(machines, one, hub, { name: 'a' })
-      await joinWithChild(machines, two, hub, { name: 'b' })
+      const b = await joinWithChild(machines, two, hub, { name: 'b' })
       await expectCalls(a, 'a', 'b')
       await expectRoute(a, 'a', 'b', 'up1')
+      // It comes last, because relays race for a route, and either could win.
+      await joinWithChild(machines, spare, hub, { name: 'spare', listen })
+      await Promise.all([a.call('a', 'pidOf', 'spare'), b.call('b', 'pidOf', 'spare')])
       using _frozen = freeze(up.pid)
       await expectRoute(a, 'a', 'b', 'spare', 40_000)
       await eventually(
