@@ -1,12 +1,13 @@
 // A replica's sign of life: a row of its own, which it rewrites while it has work. liveness.ts reads the other replicas' rows.
 import type { BackgroundTask } from '../../node/async/background-task.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
-import { ownStartTime, pidScope } from '../../node/system/platform.ts'
+import { ownStartTime } from '../../node/system/platform.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { OWN_PREFIX, pack, toBytes } from '../store/format.ts'
 import { newRevision } from '../store/holds.ts'
 import { storeTask } from '../store/retry-log.ts'
 import { type Store, StoreFailed, type StoreWrite } from '../store/store.ts'
+import { processScope } from './process-scope.ts'
 import { ownReplicaId, type ReplicaId } from './replica-id.ts'
 
 export const HEARTBEAT_PREFIX = `${OWN_PREFIX}heartbeat/`
@@ -131,7 +132,7 @@ export class Heartbeat {
   }
 
   async #beat(): Promise<void> {
-    const beat = this.#newBeat()
+    const beat = this.#newBeat(await processScope())
     const path = heartbeatPath(beat.replica)
     // An actor's incarnation can grow while it runs.
     if (this.#row?.path !== path) await this.#remove()
@@ -161,13 +162,13 @@ export class Heartbeat {
     throw new StoreFailed(`the store ${this.#store.location} has refused a heartbeat`, { isTransient: true })
   }
 
-  #newBeat(): Beat {
+  #newBeat(scope: string): Beat {
     const { root, discovery } = this.#runtime
     const replica = ownReplicaId(this.#runtime)
     const rootInc = discovery.state.registry.get(root)?.inc ?? replica.inc
     // Outside Linux, reading the start time costs a process or a pipe. Without it, a reused pid only delays a takeover.
     const startedAt = process.platform === 'linux' ? ownStartTime() : null
-    this.#process ??= { scope: pidScope(), pid: process.pid, startedAt }
+    this.#process ??= { scope, pid: process.pid, startedAt }
     return { replica, root: { peerId: root, inc: rootInc }, process: this.#process, at: Date.now() }
   }
 }

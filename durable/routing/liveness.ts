@@ -1,6 +1,6 @@
 // Judges whether other replicas are still at work on their timers and runs. See docs/internals/liveness.md.
 import { wallTime } from '../../node/scopes/clock.ts'
-import { isRunning, pidScope } from '../../node/system/platform.ts'
+import { isRunning } from '../../node/system/platform.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { STORE_PAGE } from '../store/format.ts'
@@ -18,6 +18,7 @@ import {
   LATE_MS,
 } from './heartbeat.ts'
 import { MeshLiveness } from './mesh-liveness.ts'
+import { processScope } from './process-scope.ts'
 import type { ReplicaDirectory } from './replica-directory.ts'
 import { ownReplicaId, type ReplicaId } from './replica-id.ts'
 
@@ -134,10 +135,11 @@ export class Liveness {
   async #readNow(): Promise<void> {
     // Silence counts only while this replica can write. On a full disk, reads work and no heartbeat does.
     if (this.#seen.values().some((seen) => this.#isInDoubt(seen))) await this.heartbeat.ensure()
+    const scope = await processScope()
     const gapMs = Math.min(MAX_COUNTED_GAP_MS, performance.now() - this.#readAt)
     const rows = await this.#listOthers()
     this.#readAt = performance.now()
-    this.#seen = new Map(rows.map((row) => [row.path, observeBeat(row, this.#seen.get(row.path), gapMs)]))
+    this.#seen = new Map(rows.map((row) => [row.path, observeBeat(row, this.#seen.get(row.path), gapMs, scope)]))
     await this.#deleteAbandoned()
   }
 
@@ -163,17 +165,19 @@ export class Liveness {
   }
 }
 
-/** Compares a heartbeat with the read before, which was `gapMs` ago. */
-function observeBeat({ rev, state }: StoredRow, before: ObservedBeat | undefined, gapMs: number): ObservedBeat {
+/** Compares a heartbeat with the read before, which was `gapMs` ago. @param ownScope this process's {@link processScope} */
+function observeBeat(
+  { rev, state }: StoredRow,
+  before: ObservedBeat | undefined,
+  gapMs: number,
+  ownScope: string,
+): ObservedBeat {
   const beat = decode(state) as Beat
-  if (hasExited(beat.process)) return { rev, beat, silentMs: Infinity }
+  const { scope, pid, startedAt } = beat.process
+  if (scope === ownScope && !isRunning(pid, startedAt)) return { rev, beat, silentMs: Infinity }
   if (before !== undefined) return { rev, beat, silentMs: rev === before.rev ? before.silentMs + gapMs : 0 }
   const isOld = Date.now() - beat.at > 2 * MAX_CLOCK_OFFSET_MS + OLD_BEAT_SILENCE_MS
   return { rev, beat, silentMs: isOld ? OLD_BEAT_SILENCE_MS : 0 }
-}
-
-function hasExited({ scope, pid, startedAt }: Beat['process']): boolean {
-  return scope === pidScope() && !isRunning(pid, startedAt)
 }
 
 function hasTimedOut({ until }: TimerClaim): boolean {

@@ -56,12 +56,17 @@ export function isSharingViolation(code: string | undefined): boolean {
   return isWindows && (code === 'EPERM' || code === 'EACCES' || code === 'EBUSY')
 }
 
-/** Identifies the scope in which pids are comparable: the boot and pid namespace on Linux, else the host. */
+/** Tells apart the machines that share a folder. Outside Linux it is the host's name, which proves nothing elsewhere. */
 export function pidScope(): string {
+  return linuxPidScope() ?? hostname()
+}
+
+/** The boot and the pid namespace, in which pids are comparable. Undefined without /proc. */
+export function linuxPidScope(): string | undefined {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1') + readlinkSync('/proc/self/ns/pid')
   } catch {
-    return hostname()
+    return undefined
   }
 }
 
