@@ -1,6 +1,7 @@
 import { statfs } from 'node:fs/promises'
 import { totalmem } from 'node:os'
 import type { CalculatedMetricOptions, MetricOptions, Metrics } from '@libp2p/interface'
+import { memoryUsage } from '../node/system/memory-usage.ts'
 import { labelsOf, sample } from './prometheus-text.ts'
 
 /** libp2p's own metrics in Prometheus format. */
@@ -43,7 +44,7 @@ export function libp2pMetrics(): Libp2pMetrics {
   }
   metrics.registerMetricGroup('nodejs_memory_usage_bytes', {
     label: 'memory',
-    calculate: () => ({ ...process.memoryUsage() }),
+    calculate: memoryUsage,
   })
   metrics.registerMetric('nodejs_memory_total_bytes').update(totalmem())
   metrics.registerMetricGroup('nodejs_fs_usage_bytes', { label: 'filesystem', calculate: diskUsage })

@@ -44,7 +44,8 @@ export async function readMachine(mesh: string | undefined, port: number | undef
   return {
     node: process.versions.node,
     openFiles: openFiles(),
-    freeShare: freemem() / totalmem(),
+    // On macOS, only the second counts the caches that the system can drop. In a container, only the first does.
+    freeShare: Math.max(freemem(), process.availableMemory()) / totalmem(),
     loadPerProcessor: loadavg()[0]! / availableParallelism(),
     lateMs: await measureTimerDelay(),
     runtime: readRuntimeDirectory(),

@@ -5,6 +5,7 @@ import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { logLevel } from '../../node/actor/log.ts'
 import { BRIEF_METER_LINGER_MS, METER_LINGER_MS } from '../../node/actor/process-meter.ts'
 import { isRelayed, relayPeerOf } from '../../node/network/connections/multiaddrs.ts'
+import { memoryUsage } from '../../node/system/memory-usage.ts'
 import { GREENROOM_VERSION } from '../../node/system/version.ts'
 import { takeSnapshot } from '../../discovery/lookup/inspect.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
@@ -69,7 +70,7 @@ export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, b
     const fields = feature.vitals?.(runtime)
     if (fields !== undefined) Object.assign(ofFeatures, await fields)
   }
-  const memory = process.memoryUsage()
+  const memory = memoryUsage()
   const refOf = (id: string): ActorRef => ({ name: registry.get(id)?.name ?? '', id })
   const connections = brief ? [] : network.connections()
   const streams = rpc.openStreams()
