@@ -2,7 +2,8 @@ import { networkInterfaces } from 'node:os'
 import { describeError, GreenroomError } from '../../errors/errors.ts'
 
 /** Interfaces for local containers and virtual machines, which other machines cannot reach. */
-const INNER = /^(docker|br-|veth|virbr|vmnet|vboxnet|vnet|lxc|lxd|podman|cni|flannel|cali|cilium|kube)/
+// macOS numbers their bridges from 100. Its bridge0 is Thunderbolt, which does lead to other machines.
+const INNER = /^(docker|br-|bridge1\d\d|veth|virbr|vmnet|vboxnet|vnet|lxc|lxd|podman|cni|flannel|cali|cilium|kube)/
 const LOOPBACK = /^(127\.|::1$)/
 const LINK_LOCAL = /^(169\.254\.|fe80:)/
 
