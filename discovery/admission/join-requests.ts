@@ -1,3 +1,4 @@
+import { localNetworkAdvice } from '../../node/network/connections/local-network.ts'
 import { withPeer } from '../../node/network/connections/multiaddrs.ts'
 import { requestJoin, type JoinEndpoint } from '../../node/network/security/join-endpoint.ts'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
@@ -82,7 +83,7 @@ export async function redeem(invitation: Invitation, identity: Identity, signal?
       'MESH_UNREACHABLE',
       `no root of mesh '${mesh}' admitted this machine at ${addresses.join(', ')}: check that a root is running there ` +
         `(greenroom up), that its port is reachable, and that the invitation is newer than the last secret rotation. ` +
-        `If that host is gone, run 'greenroom invite' on another. ${describeError(cause)}`,
+        `If that host is gone, run 'greenroom invite' on another. ${describeError(cause)}${localNetworkAdvice(cause)}`,
       { cause },
     )
   }

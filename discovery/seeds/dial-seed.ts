@@ -2,6 +2,7 @@ import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { ipOf, localInterfaces } from '../../node/network/connections/local-interfaces.ts'
+import { localNetworkAdvice } from '../../node/network/connections/local-network.ts'
 import type { Network } from '../../node/network/network.ts'
 import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { isOtherMember, isSecretRefused, outcomeOf } from '../shell/dial-outcome.ts'
@@ -65,5 +66,5 @@ export function describeSeedFailure(error: unknown): string {
   if (isSecretRefused(error))
     return 'the handshake failed: either it is not greenroom, or its mesh has another secret. Give both sides the same secret'
   if (outcomeOf(error) === 'refused') return "nothing listens there: start a root with that port in 'listen'"
-  return describeError(error)
+  return describeError(error) + localNetworkAdvice(error)
 }

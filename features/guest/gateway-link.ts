@@ -1,6 +1,7 @@
 import type { Connection } from '@libp2p/interface'
 import { ActorDied, GreenroomError } from '../../node/errors/errors.ts'
 import { HANDSHAKE_TIMEOUT_MS } from '../../node/network/libp2p-internals/inbound-handshakes.ts'
+import { localNetworkAdvice } from '../../node/network/connections/local-network.ts'
 import { type CallingNetwork, startCallingNetwork } from '../../node/network/network.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
@@ -101,7 +102,7 @@ function unreachable({ mesh, addresses }: GuestInvitation, cause: unknown): Gree
   const places = addresses.map((address) => address.replace(/\/p2p\/\w+$/, '')).join(', ')
   return new GreenroomError(
     'MESH_UNREACHABLE',
-    `the gateway of mesh '${mesh}' does not answer at ${places}: check that it is running, and that its port is reachable`,
+    `the gateway of mesh '${mesh}' does not answer at ${places}: check that it is running, and that its port is reachable${localNetworkAdvice(cause)}`,
     { cause },
   )
 }
