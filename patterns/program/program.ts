@@ -124,6 +124,10 @@ export class Program {
     try {
       group = this.#spawn(this.#command, this.#args, { ...options, env: { ...environment(), ...env } })
       const { child } = group
+      // A restart cancels the caller too, so it would see no error.
+      child.once('exit', (_code, signal) => {
+        if (signal === 'SIGUSR2') warn('was killed by SIGUSR2. If nodemon has sent it, give nodemon --signal SIGTERM')
+      })
       await new Promise((resolve, reject) => child.once('spawn', resolve).on('error', reject))
       return group
     } catch (cause) {

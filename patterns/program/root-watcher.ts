@@ -7,10 +7,11 @@ import { findBootFile } from '../../nursery/process/child-entry.ts'
 
 /**
  * The last `read` returns when the kernel closes the dead parent's end of the pipe. If Node then fails, as when greenroom
- * was uninstalled, the shell at least kills the process group. The trap is for service managers that signal every process.
+ * was uninstalled, the shell at least kills the process group. The trap is for service managers and nodemon, which signal
+ * every process.
  */
 const SCRIPT = [
-  'trap "" HUP INT TERM',
+  'trap "" HUP INT TERM USR2',
   'read -r pid started || exit',
   'read -r program',
   'read -r nothing',
