@@ -12,6 +12,7 @@ import { GreenroomError } from '../../node/errors/errors.ts'
 import type { LockHolder } from '../../node/files/process-lock.ts'
 import { isRunning } from '../../node/system/platform.ts'
 import { bundleLoader } from '../../nursery/process/child-entry.ts'
+import { readProcess } from './read-process.ts'
 import { endResidentRoot, residentRootIn } from './resident-root-lock.ts'
 
 /** Milliseconds to wait for a killed resident root's instances to end. @limit Internal */
@@ -60,10 +61,10 @@ export async function leaveMesh(mesh: string): Promise<boolean> {
 /** The entries of the resident root and of its descendants. An instance of a deployed folder may be a root itself. */
 async function rootsBelow(residentRoot: LockHolder | undefined, running: readonly Entry[]): Promise<Entry[]> {
   if (residentRoot === undefined) return []
-  const { hasProcFiles, readStat } = await import('../../patterns/program/proc-files.ts')
-  const isBelow = (pid: number): boolean =>
-    pid === residentRoot.pid || (pid > 1 && hasProcFiles() && isBelow(readStat(pid)?.parent ?? 0))
-  return running.filter(({ pid }) => isBelow(pid))
+  const isBelow = async (pid: number): Promise<boolean> =>
+    pid === residentRoot.pid || (pid > 1 && (await isBelow((await readProcess(pid))?.parent ?? 0)))
+  const areBelow = await Promise.all(running.map(async ({ pid }) => await isBelow(pid)))
+  return running.filter((_entry, index) => areBelow[index])
 }
 
 /** If the resident root had to be killed, its instances end a moment after it. */
