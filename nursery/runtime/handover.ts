@@ -22,6 +22,8 @@ const MAX_WAITING = 8
 /** How often a draining root checks whether the port that it has left is free again. @limit Internal */
 const RECLAIM_MS = 500
 const POLL_MS = 20
+/** The longest path of a socket on macOS. */
+const MAX_PATH_BYTES = 103
 const LEAVING = Uint8Array.of(1)
 
 interface Wait {
@@ -167,5 +169,7 @@ async function askHolder(path: string, { ms = RELEASE_MS, onWait, scope }: Wait)
 /** An abstract socket belongs to a network namespace, as a port does. */
 function socketPath(name: string): string {
   if (process.platform === 'linux') return `\0${name}`
-  return process.platform === 'win32' ? `\\\\.\\pipe\\${name}` : join(runtimeDirectory(), name)
+  if (process.platform === 'win32') return `\\\\.\\pipe\\${name}`
+  const path = join(runtimeDirectory(), name)
+  return Buffer.byteLength(path) <= MAX_PATH_BYTES ? path : join('/tmp', name)
 }
