@@ -85,7 +85,7 @@ export class GatewayFiles {
   /** @throws GreenroomError `ALREADY_UP` while another program is the gateway */
   async lock(): Promise<ProcessLock> {
     await openPrivateDirectory(this.#directory)
-    const lock = await lockForProcess(this.#lock)
+    const lock = (await this.#holder()) ?? (await lockForProcess(this.#lock))
     if (typeof lock === 'number')
       throw new GreenroomError(
         'ALREADY_UP',
@@ -93,6 +93,14 @@ export class GatewayFiles {
       )
     await rm(this.#status, { force: true })
     return lock
+  }
+
+  /** The pid of the running gateway. Outside Linux its lock is named after the host, which a Mac renames with its network. */
+  async #holder(): Promise<number | undefined> {
+    const names = process.platform === 'linux' ? [basename(this.#lock)] : await namesIn(this.#directory)
+    const locks = names.filter((name) => /^\w+\.lock$/.test(name))
+    const holders = await Promise.all(locks.map(async (name) => await lockHolder(join(this.#directory, name))))
+    return holders.find((holder) => holder !== undefined)?.pid
   }
 
   /** The gateway's identity and handshake key, which are created at first use. */
@@ -112,7 +120,7 @@ export class GatewayFiles {
 
   /** Undefined unless the gateway is running. */
   async readStatus(): Promise<GatewayStatus | undefined> {
-    if ((await lockHolder(this.#lock)) === undefined) return undefined
+    if ((await this.#holder()) === undefined) return undefined
     return await readJson<GatewayStatus>(this.#status, (status) => v.fits(statusShape, status), 'restart the gateway')
   }
 
