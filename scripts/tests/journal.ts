@@ -1,6 +1,10 @@
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { IMITATES_MACOS } from '../../test/support/macos.ts'
 import { root } from '../run-command.ts'
+
+/** A result on the imitated macOS says nothing about Linux. */
+const FILE = IMITATES_MACOS ? 'test-journal-macos.tsv' : 'test-journal.tsv'
 
 /** A file stays `started` if its run is killed. It is `skipped` if any of its tests was, and none failed. */
 export type Result = 'started' | 'passed' | 'skipped' | 'failed'
@@ -25,7 +29,7 @@ export interface Entry {
 export class Journal {
   readonly #path: string
 
-  constructor(path: string = join(root, 'node_modules', '.cache', 'test-journal.tsv')) {
+  constructor(path: string = join(root, 'node_modules', '.cache', FILE)) {
     this.#path = path
   }
 

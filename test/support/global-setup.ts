@@ -2,9 +2,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { BUNDLE_VARIABLE, findBootFile } from '../../nursery/process/child-entry.ts'
+import { IMITATES_MACOS, macosVariables } from './macos.ts'
 
 export async function setup(): Promise<() => void> {
   await shareBundle()
+  if (IMITATES_MACOS) Object.assign(process.env, macosVariables())
   return useTemporaryHome()
 }
 
