@@ -1,4 +1,5 @@
-import { describe, expect, test } from 'vitest'
+import { totalmem } from 'node:os'
+import { describe, expect, test, vi } from 'vitest'
 import { worstOf } from '../../../cli/commands/doctor.ts'
 import type { Finding } from '../../../cli/kit/views/finding.ts'
 import {
@@ -8,6 +9,7 @@ import {
   type MachineFacts,
   MOST_LATE_MS,
   MOST_LOAD,
+  readMachine,
 } from '../../../cli/doctor/machine.ts'
 import {
   BROKEN_LOOP_LATE_MS,
@@ -40,6 +42,11 @@ function findings(judged: readonly Finding[], check: string): string[] {
 
 test('a machine that is well has no finding', () => {
   expect(worstOf(judgeMachine(WELL))).toBe('ok')
+})
+
+test('memory that the system can reclaim counts as free', async () => {
+  using _available = vi.spyOn(process, 'availableMemory').mockReturnValue(totalmem())
+  expect((await readMachine(undefined, undefined)).freeShare).toBe(1)
 })
 
 test.each<[string, string, Partial<MachineFacts>]>([

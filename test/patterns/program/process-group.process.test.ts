@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { type ProcessGroup, spawnGroup } from '../../../patterns/program/process-group.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
-import { isAlive } from '../../support/process-watcher.ts'
+import { isAlive, watchProcesses } from '../../support/process-watcher.ts'
 import { startProgram } from '../../support/program.ts'
 import { hasTools } from '../../support/tool.ts'
 
@@ -65,4 +65,15 @@ describe.skipIf(!hasTools('setsid'))('a process group', () => {
     expect(await once(child, 'error')).toMatchObject([{ code: 'ENOENT' }])
     await ended
   })
+})
+
+test('a program that survives SIGUSR2 ends with its root, if nodemon sends that to every process', async () => {
+  const processes = watchProcesses()
+  const root = await startProgram(new URL('fixtures/root.ts', import.meta.url), {
+    args: ['sh', '-c', `trap '' USR2; echo ready; exec sleep 60`],
+  })
+  await Promise.all([root.waitForLine('child'), root.waitForLine('ready')])
+  for (const { pid } of processes.list()) if (pid !== root.pid) process.kill(pid, 'SIGUSR2')
+  root.kill('SIGUSR2')
+  await processes.expectNoneLeft()
 })

@@ -205,3 +205,9 @@ test.each(['process', 'thread'])(
     await program.waitForExit()
   },
 )
+
+test("a program that dies of SIGUSR2 is reported with nodemon's cure", async () => {
+  const warnings = recordWarnings()
+  await expect(runProcess('sh', ['-c', 'kill -USR2 $$'])).rejects.toMatchObject({ signal: 'SIGUSR2' })
+  expect(warnings).toEqual([expect.stringContaining('--signal SIGTERM')])
+})

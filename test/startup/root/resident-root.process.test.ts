@@ -2,6 +2,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { residentRootOf } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { macosVariables } from '../../support/macos.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
@@ -29,4 +30,13 @@ test('exactly one of several simultaneous `greenroom up` commands becomes the re
   peer!.kill('SIGTERM')
   expect((await peer!.waitForExit()).code).toBe(143)
   expect((await residentRootOf('studio')).pid).toBeUndefined()
+})
+
+test('without /proc, `greenroom leave` stops a resident root whose descendant is a root too', async () => {
+  const env = macosVariables()
+  const resident = await startProgram(new URL('fixtures/nested-roots.ts', import.meta.url), { env })
+  await resident.waitForLine('serving', 20_000)
+  const leave = await startProgram(command, { args: ['leave', '--mesh', 'studio'], env })
+  expect((await leave.waitForExit(20_000)).code, leave.stderr.join('\n')).toBe(0)
+  expect((await resident.waitForExit()).code).toBe(143)
 })

@@ -85,6 +85,15 @@ test('an IPv4-mapped address is reduced to plain IPv4', () => {
   expect([ipOf('/ip6/2001:db8::1/tcp/1'), ipOf('/unix/x')]).toEqual(['2001:db8::1', undefined])
 })
 
+test.each([
+  ['bridge100', false],
+  ['bridge101', false],
+  ['bridge0', true],
+  ['en0', true],
+])("a Mac's interface %s leads to other machines: %s", (name, isOutward) => {
+  expect(isOwn('192.168.64.1', new Map([['192.168.64.1', name]]))).toBe(isOutward)
+})
+
 test('a bridge address does not identify this machine, because other machines have it too', () => {
   const own = new Map([
     ['172.17.0.1', 'docker0'],
