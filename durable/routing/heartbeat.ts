@@ -132,7 +132,7 @@ export class Heartbeat {
   }
 
   async #beat(): Promise<void> {
-    const beat = this.#newBeat(await processScope())
+    const beat = this.#newBeat()
     const path = heartbeatPath(beat.replica)
     // An actor's incarnation can grow while it runs.
     if (this.#row?.path !== path) await this.#remove()
@@ -162,13 +162,13 @@ export class Heartbeat {
     throw new StoreFailed(`the store ${this.#store.location} has refused a heartbeat`, { isTransient: true })
   }
 
-  #newBeat(scope: string): Beat {
+  #newBeat(): Beat {
     const { root, discovery } = this.#runtime
     const replica = ownReplicaId(this.#runtime)
     const rootInc = discovery.state.registry.get(root)?.inc ?? replica.inc
     // Outside Linux, reading the start time costs a process or a pipe. Without it, a reused pid only delays a takeover.
     const startedAt = process.platform === 'linux' ? ownStartTime() : null
-    this.#process ??= { scope, pid: process.pid, startedAt }
+    this.#process ??= { scope: processScope(), pid: process.pid, startedAt }
     return { replica, root: { peerId: root, inc: rootInc }, process: this.#process, at: Date.now() }
   }
 }

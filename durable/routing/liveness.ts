@@ -135,11 +135,10 @@ export class Liveness {
   async #readNow(): Promise<void> {
     // Silence counts only while this replica can write. On a full disk, reads work and no heartbeat does.
     if (this.#seen.values().some((seen) => this.#isInDoubt(seen))) await this.heartbeat.ensure()
-    const scope = await processScope()
     const gapMs = Math.min(MAX_COUNTED_GAP_MS, performance.now() - this.#readAt)
     const rows = await this.#listOthers()
     this.#readAt = performance.now()
-    this.#seen = new Map(rows.map((row) => [row.path, observeBeat(row, this.#seen.get(row.path), gapMs, scope)]))
+    this.#seen = new Map(rows.map((row) => [row.path, observeBeat(row, this.#seen.get(row.path), gapMs)]))
     await this.#deleteAbandoned()
   }
 
@@ -165,19 +164,17 @@ export class Liveness {
   }
 }
 
-/** Compares a heartbeat with the read before, which was `gapMs` ago. @param ownScope this process's {@link processScope} */
-function observeBeat(
-  { rev, state }: StoredRow,
-  before: ObservedBeat | undefined,
-  gapMs: number,
-  ownScope: string,
-): ObservedBeat {
+/** Compares a heartbeat with the read before, which was `gapMs` ago. */
+function observeBeat({ rev, state }: StoredRow, before: ObservedBeat | undefined, gapMs: number): ObservedBeat {
   const beat = decode(state) as Beat
-  const { scope, pid, startedAt } = beat.process
-  if (scope === ownScope && !isRunning(pid, startedAt)) return { rev, beat, silentMs: Infinity }
+  if (hasExited(beat.process)) return { rev, beat, silentMs: Infinity }
   if (before !== undefined) return { rev, beat, silentMs: rev === before.rev ? before.silentMs + gapMs : 0 }
   const isOld = Date.now() - beat.at > 2 * MAX_CLOCK_OFFSET_MS + OLD_BEAT_SILENCE_MS
   return { rev, beat, silentMs: isOld ? OLD_BEAT_SILENCE_MS : 0 }
+}
+
+function hasExited({ scope, pid, startedAt }: Beat['process']): boolean {
+  return scope === processScope() && !isRunning(pid, startedAt)
 }
 
 function hasTimedOut({ until }: TimerClaim): boolean {
