@@ -1,7 +1,7 @@
 import dns from 'node:dns'
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, isIP } from 'node:net'
 import Fastify from 'fastify'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
@@ -9,6 +9,7 @@ import { acceptPages, endSessions, type PageLogin } from '../../../index.ts'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import type { WebMesh } from '../../../web/index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
+import { SECOND_LOOPBACK } from '../../support/loopback.ts'
 import { desk, hanging, post, rooms, setMembers } from './fixtures/rooms.ts'
 import { CAN, captureLog, collect, openService, patiently } from './support.ts'
 
@@ -196,8 +197,7 @@ test("a server's close does not wait for ever for its pages", async () => {
 })
 
 test("pages connect at both of Fastify's addresses for localhost, also if they are accepted after listen", async () => {
-  // Both are of the loopback interface, and the second needs no IPv6.
-  const addresses = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }))
+  const addresses = ['127.0.0.1', SECOND_LOOPBACK].map((address) => ({ address, family: isIP(address) }))
   const { lookup } = dns
   using _lookup = vi
     .spyOn(dns, 'lookup')
@@ -214,7 +214,8 @@ test("pages connect at both of Fastify's addresses for localhost, also if they a
   await using _pages = await mesh.act(() => acceptPages(app.server, { authenticate: () => ({ user: 'ada', can: [] }) }))
   expect(app.addresses()).toHaveLength(2)
   for (const { address, port } of app.addresses() as AddressInfo[]) {
-    expect(await greetingOf(`ws://${address}:${port}/mesh`)).toContain('welcome')
-    expect(await greetingOf(`ws://${address}:${port}/own`)).toBe('own')
+    const host = isIP(address) === 6 ? `[${address}]` : address
+    expect(await greetingOf(`ws://${host}:${port}/mesh`)).toContain('welcome')
+    expect(await greetingOf(`ws://${host}:${port}/own`)).toBe('own')
   }
 })

@@ -11,6 +11,7 @@ import { moveOnAfter } from '../../../node/scopes/timeouts.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
+import { BOTH_LOOPBACKS, SECOND_LOOPBACK } from '../../support/loopback.ts'
 import { within } from '../../support/within.ts'
 
 const PROTOCOL = '/greenroom-test/1'
@@ -236,9 +237,9 @@ describe('listening', () => {
     const network = await startNetwork({
       identity: await openIdentity(),
       secret: newSecret(),
-      listen: ['/ip4/127.0.0.1/tcp/0', '/ip4/127.0.0.2/tcp/0'],
+      listen: BOTH_LOOPBACKS,
     })
-    expect(network.addresses().map((address) => address.split('/')[2])).toEqual(['127.0.0.1', '127.0.0.2'])
+    expect(network.addresses().map((address) => address.split('/')[2])).toEqual(['127.0.0.1', SECOND_LOOPBACK])
     await network.stop()
   })
 
@@ -329,7 +330,7 @@ describe('stopping', () => {
 
   test('stop leaves no connection from a multi-address dial at any stage', async () => {
     const secret = newSecret()
-    const listen = ['/ip4/127.0.0.1/tcp/0', '/ip4/127.0.0.2/tcp/0']
+    const listen = BOTH_LOOPBACKS
     const other = await startNetwork({ identity: await openIdentity(), secret, listen })
     for (let ms = 0; ms < 16; ms += 3) {
       const network = await startNetwork({ identity: await openIdentity(), secret, listen: [] })
