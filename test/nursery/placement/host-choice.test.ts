@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
@@ -73,7 +73,7 @@ describe('a module on another host', () => {
   const MONOREPOS = ['yarn', 'classic', 'pnpm', 'flow']
   let directory = ''
   beforeAll(() => {
-    directory = mkdtempSync(join(tmpdir(), 'greenroom-modules-'))
+    directory = realpathSync(mkdtempSync(join(tmpdir(), 'greenroom-modules-')))
     const write = (path: string, text = ''): void => {
       mkdirSync(join(directory, path, '..'), { recursive: true })
       writeFileSync(join(directory, path), text)

@@ -10,7 +10,8 @@ import { failureOf } from '../../support/failure-of.ts'
 import { type InProcessActor, type InProcessMesh, meshInProcess } from '../../support/mesh-in-process.ts'
 import { within } from '../../support/within.ts'
 
-const LARGE = new Uint8Array(4 * 1024 * 1024)
+/** It must outlast the turns that a fake clock waits before a timer. TCP carries more in a turn than Linux's unix socket. */
+const LARGE = new Uint8Array((process.platform === 'linux' ? 4 : 16) * 1024 * 1024)
 const UNDER_WAY_BYTES = 200_000
 
 /** What the callee's functions have seen. */
