@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { joinMesh } from '../../index.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { IMITATES_MACOS } from '../support/macos.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { useScaledWaits } from '../support/scaled-waits.ts'
 import { freePort, Site } from './site.ts'
@@ -11,11 +12,14 @@ const directory = useRuntimeDir()
 useScaledWaits()
 expectNothingLeft()
 
+// macOS can open a socket by these names, but the kernel below its imitation cannot.
+const [STDIN, STDOUT] = IMITATES_MACOS ? ['-', '1'] : ['/dev/stdin', "'/dev/stdout'"]
+
 test('a release command runs once for a release, and exec and restart use that release', async () => {
   await using _alpha = await joinMesh({ mesh: 'studio', name: 'alpha', allowCode: true })
   const site = new Site(directory.path, await freePort())
   const migrate = ['--release-command', 'echo "with $TOKEN" && echo ran >> data/runs', '--persist', 'data']
-  const top = "fs.appendFileSync('/dev/stdout', '{\"up\":\\ttrue}\\n')"
+  const top = `fs.appendFileSync(${STDOUT}, '{"up":\\ttrue}\\n')`
   const first = await command(
     0,
     'deploy',
@@ -35,7 +39,7 @@ test('a release command runs once for a release, and exec and restart use that r
   expect(await site.get('/pid')).not.toBe(pid)
   expect((await command(0, 'logs', 'site', '--raw')).stdout.split('\n')).toContain('{"up":\ttrue}')
 
-  const running = startCommand('exec', 'site', '--', 'sh', '-c', 'cat data/runs /dev/stdin; echo "$TOKEN" >&2; exit 7')
+  const running = startCommand('exec', 'site', '--', 'sh', '-c', `cat data/runs ${STDIN}; echo "$TOKEN" >&2; exit 7`)
   running.type('typed')
   running.endInput()
   expect((await running.waitForExit(30_000)).code).toBe(7)
@@ -48,12 +52,16 @@ test('a release command runs again after a rollback, with its helpers, or the de
   const deploy = async (...args: string[]) => (await command(0, 'deploy', ...args, '--trial', '0')).stderr
   const script = 'sleep 600 >/dev/null 2>&1 & (sleep 1; echo migrated) & true'
   await deploy(site.write('one'), ...site.flags)
-  expect(await deploy(site.write('two'), '--release-command', script)).toMatch(/alpha: migrated[^]*warning.*sleep \d+/)
+  // Only /proc gives the helper's name.
+  const warning = process.platform === 'linux' ? 'warning.*sleep \\d+' : 'warning.*a helper'
+  expect(await deploy(site.write('two'), '--release-command', script)).toMatch(
+    new RegExp(`alpha: migrated[^]*${warning}`),
+  )
   await deploy('site', '--rollback')
   expect(await deploy(site.folder, '--release-command', script)).toContain('alpha: migrated')
   expect(await command(0, 'exec', 'site', '--', script)).toMatchObject({
     stdout: expect.stringContaining('migrated'),
-    stderr: expect.stringMatching(/warning.*sleep \d+/),
+    stderr: expect.stringMatching(warning),
   })
   await deploy('site', '--rollback')
   expect(await deploy(site.folder)).toContain('give --release-command again')

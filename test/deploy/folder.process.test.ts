@@ -1,3 +1,4 @@
+import { realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { joinMesh } from '../../index.ts'
@@ -23,7 +24,7 @@ test('a plain server loses no request to a rollout, a broken version or a rollba
     await command(0, 'deploy', write('two'), '--env', 'MOTTO=places please')
     const { stderr } = await command(1, 'deploy', write('three', 'throw new Error(`no ${process.env.MOTTO}`)'))
     expect(stderr).toContain('Error: no [MOTTO]')
-    expect(stderr).toContain(`${join(site.folder, 'server.js')}:2`)
+    expect(stderr).toContain(`${realpathSync(join(site.folder, 'server.js'))}:2`)
     await command(0, 'deploy', site.folder, '--rollback')
   }, '/page')
 

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readFileSync, realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
@@ -27,7 +27,7 @@ test('a deployment is replaced, outlasts a broken version and its root, and is r
     const broken = project.write('three', { serve: "throw new Error('no till')" })
     const { stdout, stderr } = await command(1, 'deploy', broken, '--main', 'serve')
     expect(stderr).toContain('no till')
-    expect(stderr).toContain(`${pathToFileURL(project.file).href}:3`)
+    expect(stderr).toContain(`${pathToFileURL(realpathSync(project.file)).href}:3`)
     expect(stdout).toMatch(/shop +alpha +[\da-f]{12} +running/)
     expect((await command(0, 'logs', 'shop')).stdout).toMatch(/ERROR shop .*no till/)
     expect(await ask()).toBe('two')
