@@ -32,7 +32,8 @@ export function nearbyAddresses(node: Libp2p, parts: Libp2pComponents): string[]
   const own = listeningOf(parts)
     .filter((address) => !isRelayed(address))
     .map((address) => `${address}/p2p/${node.peerId.toString()}`)
-  return inDialOrder([...new Set([...own, ...announcedAddresses(node, parts.addressManager)])], localInterfaces())
+  const all = [...new Set([...own, ...announcedAddresses(node, parts.addressManager)])]
+  return all.length < 2 ? all : inDialOrder(all, localInterfaces())
 }
 
 export function listeningOf({ transportManager }: Libp2pComponents): string[] {
