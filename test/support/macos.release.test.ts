@@ -1,4 +1,5 @@
 // Long: it runs other test files again, on the imitated macOS.
+import assert from 'node:assert/strict'
 import { expect, test } from 'vitest'
 import { deadline } from './headroom.ts'
 import { checkout } from './installed.ts'
@@ -45,6 +46,6 @@ test('a sample of the other tiers passes on the imitated macOS', { timeout: dead
     fromModules: true,
   })
   const { code } = await vitest.waitForExit(SAMPLE_MS)
-  expect(code, [...vitest.stdout, ...vitest.stderr].join('\n')).toBe(0)
+  assert.equal(code, 0, [...vitest.stdout, ...vitest.stderr].join('\n'))
   expect(vitest.stdout).toContainEqual(expect.stringMatching(`Test Files +${SAMPLE.length} passed`))
 })

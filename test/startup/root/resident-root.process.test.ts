@@ -4,6 +4,7 @@ import { residentRootOf } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { macosVariables } from '../../support/macos.ts'
 import { startProgram } from '../../support/program.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
 useRuntimeDir()
@@ -37,6 +38,7 @@ test('without /proc, `greenroom leave` stops a resident root whose descendant is
   const resident = await startProgram(new URL('fixtures/nested-roots.ts', import.meta.url), { env })
   await resident.waitForLine('serving', 20_000)
   const leave = await startProgram(command, { args: ['leave', '--mesh', 'studio'], env })
-  expect((await leave.waitForExit(20_000)).code, leave.stderr.join('\n')).toBe(0)
+  const { code } = await leave.waitForExit(20_000)
+  expect({ code, stderr: leave.stderr }).toEqual({ code: 0, stderr: QUIET })
   expect((await resident.waitForExit()).code).toBe(143)
 })
