@@ -1,4 +1,5 @@
 // This module imports nothing of the library, so that end-orphans.ts starts quickly.
+import { spawnSync } from 'node:child_process'
 import { setTimeout as delay } from 'node:timers/promises'
 import { hasProcFiles, listProcesses, type ProcessStat, readProcFile } from './proc-files.ts'
 
@@ -14,11 +15,13 @@ const HELPER_GRACE_MS = 1_000
 const HELPER_KILL_MS = 5_000
 /** Between checks for remaining processes. @limit Internal */
 const HELPER_POLL_MS = 40
+const PS_MS = 5_000
 
 /**
  * A process that leads a session of its own, with its descendants.
  *
- * Without /proc, this is its process group. With /proc, a process is a member if:
+ * Without /proc, this is its process group, and the groups of its descendants when it is signalled. With /proc, a process
+ * is a member if:
  * - a member is its parent, or has founded its process group. No stranger can join that, because groups do not span
  *   sessions. This finds Chromium's subprocesses, which overwrite their environment.
  * - it has lost its parent, and has the marker in its environment.
@@ -39,7 +42,7 @@ export class ProcessTree {
 
   /** Sends a signal to each member once. Returns whether any has received it. */
   signal(signal: NodeJS.Signals | 0): boolean {
-    const reached = this.#findTargets().filter((target) => trySignal(target, signal))
+    const reached = this.#findTargets(signal !== 0).filter((target) => trySignal(target, signal))
     return reached.length > 0
   }
 
@@ -72,15 +75,29 @@ export class ProcessTree {
   }
 
   /** The targets for kill(2). It names groups where it can, so that a process that is just forking cannot escape. */
-  #findTargets(): number[] {
+  #findTargets(isSignal: boolean): number[] {
     const members = this.#findMembers()
     if (members === undefined) {
       this.#groups = new Set([...this.#groups].filter((group) => trySignal(-group, 0)))
+      // A mere check does without `ps`, which is slow.
+      if (isSignal && this.#groups.size > 0) this.#addGroupsOfDescendants()
       return [...this.#groups].map((group) => -group)
     }
     // In a container without an init, nobody reaps a zombie.
     const running = members.filter(({ hasExited }) => !hasExited)
     return [...new Set(running.map(({ pid, group }) => (this.#groups.has(group) ? -group : pid)))]
+  }
+
+  /** If `ps` fails, it adds none, and the known groups are still signalled. */
+  #addGroupsOfDescendants(): void {
+    const args = ['-A', '-o', 'pid=', '-o', 'ppid=', '-o', 'pgid=']
+    const { stdout } = spawnSync('/bin/ps', args, { encoding: 'latin1', timeout: PS_MS })
+    const all = Array.from(String(stdout).matchAll(/(\d+) +(\d+) +(\d+)/g), (row) => row.slice(1).map(Number))
+    // The loop also visits the groups that it adds.
+    for (const known of this.#groups) {
+      const pids = new Set(all.filter(([, , group]) => group === known).map(([pid]) => pid))
+      for (const [, parent, group] of all) if (pids.has(parent) && group! > 1) this.#groups.add(group!)
+    }
   }
 
   #findMembers(): ProcessStat[] | undefined {

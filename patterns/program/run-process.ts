@@ -10,8 +10,8 @@ import type { ProcessOutput, RunProcessOptions } from './run-process-types.ts'
  * A descendant that still holds the output when the program exits is waited for, with a warning after 5 seconds. If the
  * program has failed, the wait ends then. Any other descendant is ended, with a warning.
  *
- * On macOS, a descendant that leaves the program's process group is not ended. On Windows, only the program and the
- * descendants that Node processes start are ended.
+ * On macOS, a daemon is not ended: a descendant that has left the program's process group, and has lost its parent. On
+ * Windows, only the program and the descendants that Node processes start are ended.
  *
  * @param command a path, or a name that is found in `PATH`
  * @param args passed as they are, with no quoting or expansion
