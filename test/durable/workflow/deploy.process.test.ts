@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { expect, test } from 'vitest'
 import { joinMesh, type WorkflowChanges } from '../../../index.ts'
@@ -22,7 +22,10 @@ test("a deploy's trial fails if open runs do not fit, and says what to declare",
   const notes = join(folder.path, 'notes')
   mkdirSync(project)
   writeFileSync(join(project, 'package.json'), '{ "name": "shop", "type": "module" }')
-  const source = fixtureSource(new URL('fixtures/deployed-order.ts', import.meta.url), relative(project, INDEX))
+  const source = fixtureSource(
+    new URL('fixtures/deployed-order.ts', import.meta.url),
+    relative(realpathSync(project), INDEX),
+  )
   const deploy = async (code: number, steps: string[], changes: WorkflowChanges = {}) => {
     writeFileSync(file, source.replace('EDITION', JSON.stringify({ steps, changes, notes } satisfies Edition)))
     return await command(code, 'deploy', file, '--on', 'alpha', '--trial', '100ms')

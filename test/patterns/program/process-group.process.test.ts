@@ -26,7 +26,8 @@ function pidsIn(line: string): number[] {
 }
 
 describe.skipIf(!hasTools('setsid'))('a process group', () => {
-  test('ends the helpers of a killed child, also those that have left the group', async () => {
+  test('ends the helpers of a killed child, also those that have left the group', async ({ skip }) => {
+    skip(process.platform !== 'linux', 'only /proc shows whose helper an orphan is')
     const { child, ended } = startShell(WITH_HELPERS)
     const helpers = pidsIn(await nextOutput(child))
     expect(helpers.filter(isAlive)).toHaveLength(3)

@@ -1,5 +1,13 @@
 import { once } from 'node:events'
-import { createReadStream, createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  createReadStream,
+  createWriteStream,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough, Readable, Writable } from 'node:stream'
@@ -10,6 +18,7 @@ import { redirectLogs } from '../../../node/actor/log.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
+import { IMITATES_MACOS } from '../../support/macos.ts'
 import { isAlive } from '../../support/process-watcher.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -22,7 +31,7 @@ const FAMILY = 'trap "" TERM; sleep 600 & a=$!; setsid sleep 600 & echo $$ $a $!
 const pidsIn = (text: string) => text.trim().split(' ').map(Number)
 
 function newFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), 'greenroom program '))
+  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'greenroom program ')))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   return folder
 }
@@ -118,10 +127,13 @@ test('a helper that holds the output is waited for, and any other is ended with 
   const script = 'sleep 600 >/dev/null 2>&1 & echo $!; { sleep 1; echo late >&2; } >/dev/null &'
   const { stdout, stderr } = await runProcess('sh', ['-c', script])
   expect([stderr, pidsIn(stdout).filter(isAlive)]).toEqual(['late\n', []])
-  expect(warnings).toEqual([expect.stringContaining(`sleep ${stdout.trim()}`)])
+  // Only /proc gives the helper's name.
+  const helper = process.platform === 'linux' ? `sleep ${stdout.trim()}` : 'a helper'
+  expect(warnings).toEqual([expect.stringContaining(helper)])
 })
 
-test('a daemon that holds the output is named, and holds up neither a cancel nor a failure', async () => {
+test('a daemon that holds the output is named, and holds up neither a cancel nor a failure', async ({ skip }) => {
+  skip(process.platform !== 'linux', 'only /proc shows whose helper an orphan is')
   const warnings = recordWarnings()
   const failing = failureOf(runProcess('sh', ['-c', 'sleep 600 & exit 3']), 30_000)
   let pid = 0
@@ -172,7 +184,8 @@ test('a file that cannot be opened fails the call, and not the caller', async ()
   expect(await failureOf(runProcess('no-such-program', [], streams))).toBeInstanceOf(ProcessFailed)
 })
 
-test('a program can open its standard streams by name, also from a thread', async () => {
+test('a program can open its standard streams by name, also from a thread', async ({ skip }) => {
+  skip(IMITATES_MACOS, 'macOS can open a socket by such a name, but the kernel below its imitation cannot')
   const args = ['-c', 'sleep 0.1; cat /dev/stdin >/dev/stdout; echo b >/dev/stderr']
   expect(await runProcess('sh', args, { input: 'a' })).toEqual({ stdout: 'a', stderr: 'b\n' })
   expect(await runProcess('sh', args)).toEqual({ stdout: '', stderr: 'b\n' })

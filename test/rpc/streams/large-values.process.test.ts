@@ -87,18 +87,22 @@ test('calls in a loop may reuse a buffer that is larger than a piece', async () 
   expect(echoes.map((echoed) => echoed.at(-1))).toEqual([1, 2, 3, 4, 5, 6])
 })
 
-test.each([
+test.for([
   ['a unix socket', undefined, false],
   ['TCP', ['/ip4/127.0.0.1/tcp/0'], true],
-])('over %s, an echo of two pieces opens streams only if the link may be slow', async (_, listen, opensStreams) => {
-  await using fresh = await meshInProcess([stage], 2, undefined, [{ listen }])
-  const [first, second] = fresh.actors as [InProcessActor, InProcessActor]
-  await first.portalTo(second).run(add, 1, 1)
-  const opened = vi.spyOn(await first.network.connect(second.id, []), 'newStream')
-  const value = { text: 'é'.repeat(MAX_PIECE_BYTES) }
-  expect(await first.portalTo(second).run(echo, value)).toEqual(value)
-  expect(opened.mock.calls.length > 0).toBe(opensStreams)
-})
+] satisfies [string, string[] | undefined, boolean][])(
+  'over %s, an echo of two pieces opens streams only if the link may be slow',
+  async ([, listen, opensStreams], { skip }) => {
+    skip(listen === undefined && process.platform !== 'linux', 'only on Linux do actors listen on a unix socket')
+    await using fresh = await meshInProcess([stage], 2, undefined, [{ listen }])
+    const [first, second] = fresh.actors as [InProcessActor, InProcessActor]
+    await first.portalTo(second).run(add, 1, 1)
+    const opened = vi.spyOn(await first.network.connect(second.id, []), 'newStream')
+    const value = { text: 'é'.repeat(MAX_PIECE_BYTES) }
+    expect(await first.portalTo(second).run(echo, value)).toEqual(value)
+    expect(opened.mock.calls.length > 0).toBe(opensStreams)
+  },
+)
 
 test('above MAX_VALUE_BYTES arguments and results are refused by name, and the message says to stream them', async () => {
   const tooLarge = new Uint8Array(MAX_VALUE_BYTES)

@@ -85,23 +85,26 @@ describe('a child with an uncaught error', () => {
 })
 
 // Security: Find the tree key
-test('the tree key is on no command line and in no environment', async () => {
-  await using mesh = await joinMesh({ name: 'root' })
-  expect(mesh.actor.name).toBe('root')
-  const key = Buffer.from(currentRuntime().options.treeKey)
-  await openNursery(async (nursery) => {
-    const portal = await nursery.startActor('child', { modules: [actors] })
-    const { pid } = await portal.run(whoAmI)
-    for (const file of ['cmdline', 'environ']) {
-      const bytes = readFileSync(`/proc/${pid}/${file}`)
-      expect(bytes.byteLength).toBeGreaterThan(0)
-      expect(bytes.includes(key)).toBe(false)
-      for (const encoding of ['hex', 'base64', 'base64url'] as const)
-        expect(bytes.includes(key.toString(encoding))).toBe(false)
-    }
-    nursery.cancel()
-  })
-})
+test.runIf(process.platform === 'linux')(
+  'the tree key is on no command line and in no environment in /proc',
+  async () => {
+    await using mesh = await joinMesh({ name: 'root' })
+    expect(mesh.actor.name).toBe('root')
+    const key = Buffer.from(currentRuntime().options.treeKey)
+    await openNursery(async (nursery) => {
+      const portal = await nursery.startActor('child', { modules: [actors] })
+      const { pid } = await portal.run(whoAmI)
+      for (const file of ['cmdline', 'environ']) {
+        const bytes = readFileSync(`/proc/${pid}/${file}`)
+        expect(bytes.byteLength).toBeGreaterThan(0)
+        expect(bytes.includes(key)).toBe(false)
+        for (const encoding of ['hex', 'base64', 'base64url'] as const)
+          expect(bytes.includes(key.toString(encoding))).toBe(false)
+      }
+      nursery.cancel()
+    })
+  },
+)
 
 test('each root has a tree key of its own, also in one named mesh', async () => {
   const keys: string[] = []
