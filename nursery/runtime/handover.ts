@@ -1,12 +1,12 @@
 import { hash } from 'node:crypto'
 import { once } from 'node:events'
-import { rm } from 'node:fs/promises'
 import { connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError } from '../../node/errors/errors.ts'
+import { MAX_PATH_BYTES, removeIfStale } from '../../node/files/socket-files.ts'
 import { type CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { runtimeDirectory } from '../../node/system/platform.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
@@ -22,8 +22,6 @@ const MAX_WAITING = 8
 /** How often a draining root checks whether the port that it has left is free again. @limit Internal */
 const RECLAIM_MS = 500
 const POLL_MS = 20
-/** The longest path of a socket on macOS. */
-const MAX_PATH_BYTES = 103
 const LEAVING = Uint8Array.of(1)
 
 interface Wait {
@@ -93,6 +91,7 @@ export class Handover {
 
   async #listen(): Promise<boolean> {
     try {
+      if (this.#path.startsWith('/')) await removeIfStale(this.#path)
       await once(this.#server.listen({ path: this.#path, exclusive: true }), 'listening')
       return true
     } catch {
@@ -160,9 +159,6 @@ async function askHolder(path: string, { ms = RELEASE_MS, onWait, scope }: Wait)
   } finally {
     socket.destroy()
   }
-  // A killed holder leaves its socket's file.
-  const isRefused = (socket.errored as NodeJS.ErrnoException | null)?.code === 'ECONNREFUSED'
-  if (isRefused && path.startsWith('/')) await rm(path, { force: true })
   return socket.readableEnded || socket.errored !== null
 }
 

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
-import { lstat, rm } from 'node:fs/promises'
-import { connect, createServer, isIPv6, type Server, type Socket } from 'node:net'
+import { createServer, isIPv6, type Server, type Socket } from 'node:net'
+import { MAX_PATH_BYTES, removeIfStale } from '../../../files/socket-files.ts'
 import { LoopTimer } from '../../../scopes/loop-timer.ts'
 import { HANDSHAKE_TIMEOUT_MS } from '../../libp2p-internals/inbound-handshakes.ts'
 import type { SpEndpoint } from '../transport-addresses.ts'
@@ -9,8 +9,6 @@ import { SpPipe, type SpPipeOptions } from './sp-pipe.ts'
 /** Connections to one nanomsg socket. @limit Internal */
 // Further ones are closed.
 const MAX_SP_PIPES = 4_096
-/** Node 22 silently truncates a longer socket path. */
-const MAX_PATH_BYTES = process.platform === 'linux' ? 107 : 103
 
 export interface SpServerOptions extends Omit<SpPipeOptions, 'isIpc'> {
   /** Called for each peer that has sent the right header. */
@@ -68,17 +66,4 @@ export function netOptionsOf(endpoint: SpEndpoint): SpEndpoint {
   if (process.platform === 'win32') return { path: `\\\\.\\pipe\\${endpoint.path}` }
   if (Buffer.byteLength(endpoint.path) <= MAX_PATH_BYTES) return endpoint
   throw new Error(`a socket's path has at most ${MAX_PATH_BYTES} bytes: choose a shorter one`)
-}
-
-async function removeIfStale(path: string): Promise<void> {
-  const file = await lstat(path).catch(() => undefined)
-  if (file?.isSocket() !== true) return
-  const probe = connect(path)
-  try {
-    await once(probe, 'connect')
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ECONNREFUSED') await rm(path, { force: true })
-  } finally {
-    probe.destroy()
-  }
 }
