@@ -1,4 +1,5 @@
 // Long: each test starts several hosts, and some wait for a dead connection to be noticed.
+import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
@@ -45,6 +46,22 @@ describe.skipIf(reason !== undefined)(
         expect([await a.call('a', 'verdicts'), await b.call('b', 'verdicts')]).toEqual([0, 0])
       },
     )
+
+    test('is not used to go around a peer that is only frozen', async () => {
+      using machines = startMachines(3)
+      const [hub, one, two] = machines.hosts as [Host, Host, Host]
+      await startUp(machines, hub)
+      const a = await joinWithChild(machines, one, hub, { name: 'a', listen })
+      await joinWithChild(machines, two, hub, { name: 'b', listen })
+      const pid = await a.call('a-child', 'pidOf', 'b-child')
+      await expectRoute(a, 'a-child', 'b-child', 'direct')
+      const frozen = freeze(pid)
+      const call = a.call('a-child', 'outcomeOf', 'b-child')
+      // The second dial comes after 15 s at most.
+      await delay(20_000).finally(() => frozen[Symbol.dispose]())
+      expect(await call).toBe('answered')
+      expect(await a.call('a-child', 'relaysTo', 'b-child')).not.toContain('up1')
+    })
 
     test('closes the idle circuits of children, and opens them again', async () => {
       using machines = startMachines(3)

@@ -36,7 +36,7 @@ describe('choosing the fast path', () => {
         const b = await startNetwork({ identity: await openIdentity(), secret, listen })
         const connection = await a.connect(b.peerId, b.addresses())
         const { muxer } = connection as unknown as { muxer: { maConn: Layers['noise'] } }
-        expect(Object.hasOwn(muxer.maConn.stream, 'onData')).toBe(fast)
+        expect(Object.hasOwn(muxer.maConn, 'sendData')).toBe(fast)
         await a.stop()
         await b.stop()
       } finally {
