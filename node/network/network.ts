@@ -9,7 +9,7 @@ import { bindMethods } from './bind-methods.ts'
 import { BlockedPeers } from './connections/blocked-peers.ts'
 import { outsideScopes } from '../scopes/cancel-scope.ts'
 import { ConnectionEnds } from './connections/connection-ends.ts'
-import { abortUnresponsive } from './connections/unresponsive-connections.ts'
+import { abortUnresponsive, answers } from './connections/unresponsive-connections.ts'
 import { Dialling } from './connections/dialling.ts'
 import { IdleConnections } from './connections/idle-connections.ts'
 import type { DialBackClient } from './nat/dial-back.ts'
@@ -61,7 +61,7 @@ interface OpenConnection {
 }
 
 const OF_HANDLERS = ['handle', 'expect'] as const
-const OF_DIALLING = ['connect', 'reach', 'follow', 'hasRoute', 'dialAgain'] as const
+const OF_DIALLING = ['connect', 'reach', 'follow', 'hasRoute', 'dialAgain', 'dialAnew'] as const
 
 /** A libp2p node that calls and is called. */
 export interface CallingNetwork
@@ -78,6 +78,8 @@ export interface CallingNetwork
   readonly expiredSecrets: ExpiredSecretConnections
   /** Takes a reservation at a relay, whose address must end in its peer id. */
   listenAt(relay: string): Promise<void>
+  /** Accepts relayed connections from now on, also without a reservation. */
+  acceptRelayed(): Promise<void>
   /** Dials an address without knowing which member is there, and returns its peer id. */
   dialAddress(address: string, signal: AbortSignal): Promise<string>
   isConnected(peer: string): boolean
@@ -87,6 +89,8 @@ export interface CallingNetwork
   drop(peer: string, reason: Error, ms: number): void
   /** Replaces the set of banned peers. Their connections are aborted, and new ones are refused. */
   ban(peers: ReadonlySet<string>): void
+  /** Whether a peer answers a probe in time, over a connection that could carry a relayed one. */
+  answers(peer: string, withinMs: number): Promise<boolean>
   /** Aborts the connections to a peer that neither answer a probe nor move any other data in time. */
   abortUnresponsive(peer: string, withinMs: number): Promise<void>
   /** Calls back when a peer's last connection closes. Returns a function that unsubscribes. */
@@ -322,6 +326,7 @@ function wrap(
         await node.dial(multiaddr(relay))
         await listenAt(parts, relay)
       }),
+    acceptRelayed: async () => await parts.loadRelay?.(),
     connections: () =>
       node.getConnections().map(({ remotePeer, remoteAddr, direction, timeline, streams }) => ({
         peer: remotePeer.toString(),
@@ -343,6 +348,10 @@ function wrap(
       blocked.ban(peers)
       for (const connection of node.getConnections())
         if (peers.has(connection.remotePeer.toString())) connection.abort(new Error('the peer was banned'))
+    },
+    answers: async (peer, withinMs) => {
+      const carrier = routes.carrierTo(peer)
+      return carrier !== undefined && (await answers(carrier, withinMs)) && carrier.status === 'open'
     },
     abortUnresponsive: async (peer, withinMs) =>
       await outsideScopes(async () => await abortUnresponsive(node.getConnections(peerIdFromString(peer)), withinMs)),
