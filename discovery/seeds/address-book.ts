@@ -26,9 +26,11 @@ const KEEP_ADDRESSES_MS = 1_000
 export interface KeptRoot {
   readonly peerId: string
   readonly addrs: readonly string[]
+  /** For messages. Older releases did not save it. */
+  readonly name?: string | undefined
 }
 
-const keptRoot: v.Shape<KeptRoot> = v.object({ peerId: v.string, addrs: v.list(v.string) })
+const keptRoot: v.Shape<KeptRoot> = v.object({ peerId: v.string, addrs: v.list(v.string), name: v.optional(v.string) })
 
 export interface AddressBookOptions {
   readonly path: string
@@ -144,7 +146,7 @@ function chooseKept(known: readonly KeptRoot[]): KeptRoot[] {
   const machines = firstOfEach(roots, ({ peerId, addrs }) => ipOf(addrs[0] ?? '') ?? peerId)
   const kept = [...new Set([...machines, ...roots])]
     .slice(0, MAX_KEPT_ROOTS)
-    .map(({ peerId, addrs }) => ({ peerId, addrs }))
+    .map(({ peerId, addrs, name }) => ({ peerId, addrs, name }))
   while (Buffer.byteLength(JSON.stringify(kept)) > MAX_ADDRESS_BOOK_BYTES) kept.pop()
   return kept
 }

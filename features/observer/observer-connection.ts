@@ -29,6 +29,8 @@ interface ObserverConnectionOptions {
   /** A guest's gate is its gateway, and it has no other. */
   readonly isGuest?: boolean
   readonly rpc: Rpc
+  /** Connects to a root without a relay, which only a gate could choose. */
+  readonly dial?: (root: Target) => Promise<void>
   /** Saves live roots for later observers. It never rejects. */
   readonly saveRoots?: ((roots: readonly Target[]) => Promise<void>) | undefined
   /** Closes the connections, if the observer owns them. */
@@ -119,6 +121,10 @@ export class ObserverConnection {
     if (event.type === 'up' && event.actor.parent === undefined) this.#save([event.actor])
   }
 
+  nameOf(id: string): string | undefined {
+    return (id === this.#gate.id ? this.#gate : this.#others.get(id))?.name
+  }
+
   /** Whether a silent child was alive in the last member list. Refreshes the list in the background. */
   isAlive(id: string): boolean {
     if (!this.#children.has(id)) return false
@@ -145,9 +151,13 @@ export class ObserverConnection {
       throw new GreenroomError('MESH_UNREACHABLE', `the gateway of mesh '${this.mesh}' does not answer`, { cause })
     }
     const candidates = [...this.#others.values(), ...(isSilence(cause) ? [gate] : [])]
+    const probe = async (tried: Target): Promise<void> => {
+      await this.#options.dial?.(tried)
+      await this.ping(tried)
+    }
     const { root } = await firstToAnswer(
       candidates.filter(({ id }) => !passedOver.has(id)),
-      async (tried) => await askWithin(GATE_TIMEOUT_MS, async () => await this.ping(tried)),
+      async (tried) => await askWithin(GATE_TIMEOUT_MS, async () => await probe(tried)),
     )
     // Another request may have found a gate meanwhile.
     if (this.#gate.id !== gate.id) return

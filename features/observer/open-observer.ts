@@ -6,7 +6,13 @@ import { identifyRoots } from '../../discovery/seeds/identify-roots.ts'
 import { endpointsOf } from '../../discovery/seeds/redial-known-roots.ts'
 import { type MeshFiles, readMesh } from '../../discovery/admission/mesh-files.ts'
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'
-import { CancelScope, currentScope, currentSignal, outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import {
+  CancelScope,
+  currentScope,
+  currentSignal,
+  outsideScopes,
+  untilCancelled,
+} from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { type CallingNetwork, startCallingNetwork } from '../../node/network/network.ts'
@@ -15,8 +21,7 @@ import { isExternalAddress, withoutPeer } from '../../node/network/connections/m
 import { visible } from '../../node/actor/safe-text.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import { openClient } from '../../rpc/open-client.ts'
-import type { Rpc } from '../../rpc/rpc.ts'
+import { type Client, openClient } from '../../rpc/open-client.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { followGrants } from '../grants/follow-grants.ts'
 import { guestInvitationOf, readJoinTarget } from '../../discovery/admission/join-target.ts'
@@ -99,15 +104,24 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   try {
     await followGrants(mesh, files, client)
     const others = [...entries, ...targetsOf([...remote, ...remembered], files)]
-    const gate = await findGate(rpc, others, mesh, identify)
-    const connection = new ObserverConnection({ mesh, self: client.target(), gate, others, rpc, saveRoots, close })
+    const gate = await findGate(client, others, mesh, identify)
+    const hasCarrier = ({ id }: Target): boolean => network.routes.carrierTo(id) !== undefined
+    const dial = async (root: Target): Promise<void> => {
+      if (!hasCarrier(root)) await untilCancelled(currentScope(), network.dialAnew(root.id, root.addresses))
+    }
+    const self = client.target()
+    const connection = new ObserverConnection({ mesh, self, gate, others, rpc, dial, saveRoots, close })
     network.liveness.follow(connection)
     network.routes.start({
       name: `this command (${name})`,
       isOff: false,
       planner: () => connection.gate.id,
       mayBeRemote: (peer) => peer !== connection.gate.id,
-      whenKnown: async () => {},
+      whenKnown: async (peer) => {
+        // The gate plans the route, so a lost one is replaced first. If none answers, the search reports that.
+        if (peer !== connection.gate.id && !hasCarrier(connection.gate))
+          await connection.scope.run(async () => await connection.snapshot({ limit: 0 })).catch(() => {})
+      },
     })
     network.idle.start({ idleMs: OBSERVER_IDLE_MS, keeps: (peer) => peer === connection.gate.id })
     return new ConnectedObserver(connection)
@@ -121,11 +135,15 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
 function targetsOf(roots: readonly KeptRoot[], { ledger }: MeshFiles): Target[] {
   return [...Map.groupBy(roots, ({ peerId }) => peerId)]
     .filter(([id]) => ledger.banOf(id) === undefined)
-    .map(([id, same]) => ({ name: 'a root', id, addresses: [...new Set(same.flatMap(({ addrs }) => addrs))] }))
+    .map(([id, same]) => ({
+      name: same.find(({ name }) => name !== undefined)?.name ?? 'a root',
+      id,
+      addresses: [...new Set(same.flatMap(({ addrs }) => addrs))],
+    }))
 }
 
 async function saveIn(files: MeshFiles, roots: readonly Target[]): Promise<void> {
-  const kept = roots.map(({ id, addresses }): KeptRoot => ({ peerId: id, addrs: addresses }))
+  const kept = roots.map(({ name, id, addresses }): KeptRoot => ({ peerId: id, addrs: addresses, name }))
   await addToAddressBook(files.addresses, kept)
 }
 
@@ -168,6 +186,7 @@ function withSecretRenewal(network: CallingNetwork, secrets: MeshSecrets, files:
     ...network,
     connect: withNewest(async (...to: Parameters<CallingNetwork['connect']>) => await network.connect(...to)),
     reach: withNewest(async (...to: Parameters<CallingNetwork['reach']>) => await network.reach(...to)),
+    dialAnew: withNewest(network.dialAnew),
   }
 }
 
@@ -177,7 +196,7 @@ function withSecretRenewal(network: CallingNetwork, secrets: MeshSecrets, files:
  * @throws GreenroomError `MESH_UNREACHABLE`, `SECRET_CHANGED`
  */
 async function findGate(
-  rpc: Rpc,
+  { network, rpc }: Client,
   roots: readonly Target[],
   mesh: string,
   identify: (addresses: readonly string[]) => Promise<Target[]>,
@@ -185,6 +204,8 @@ async function findGate(
   const taken = new Set<string>()
   const reach = async (tried: Target): Promise<void> => {
     try {
+      // A lane must not dial: later calls would join it, and its dial has no relay to fall back on yet.
+      await network.reach(tried.id, tried.addresses, currentSignal())
       await rpc.reach(tried)
     } catch (error) {
       const [endpoint] = endpointsOf(tried.addresses)
