@@ -11,7 +11,7 @@ import type { MeshView } from '../kit/mesh/mesh-view.ts'
 import { FEATURE_VIEWS } from '../feature-views/features.ts'
 import { type Finding, ok, problem, SEVERITIES, type Severity } from '../kit/views/finding.ts'
 
-/** Default timeout per root, in milliseconds. */
+/** Default timeout per root, in milliseconds, besides the time for its first reply. */
 export const EXAMINE_MS = 3_000
 
 /** The output of `doctor --json`. */
@@ -29,7 +29,6 @@ export async function doctor(options: InspectOptions['doctor']): Promise<number>
   const mesh = tryChooseMesh(options)
   const machine = await readMachine(mesh, options.port)
   const findings: Finding[] = [...judgeMachine(machine), await judgeBoot()]
-  const { timeout = EXAMINE_MS } = options
   let code = 0
   if (mesh !== undefined)
     try {
@@ -39,6 +38,7 @@ export async function doctor(options: InspectOptions['doctor']): Promise<number>
           findings.push(ok('gateway', 'the gateway admits this guest'))
           return
         }
+        const { timeout = meshView.replyMs + EXAMINE_MS } = options
         const [facts, restarts, ofFeatures] = await Promise.all([
           readMesh(meshView, timeout),
           readRestarts(meshView, timeout),
@@ -52,7 +52,7 @@ export async function doctor(options: InspectOptions['doctor']): Promise<number>
       findings.push(problem('mesh', `mesh '${mesh}' cannot be inspected`, describeFailure(error)))
       code = await withMeshName(options, async () => {
         for (const { doctor: checks } of FEATURE_VIEWS)
-          findings.push(...((await checks?.withoutMesh?.(mesh, timeout)) ?? []))
+          findings.push(...((await checks?.withoutMesh?.(mesh, options.timeout ?? EXAMINE_MS)) ?? []))
       })
     }
   // Interrupted by a signal.

@@ -3,7 +3,6 @@ import type { Gap, LogLine, LogLevel, MemberSnapshot } from '../../index.ts'
 import { RECALLED_MS } from '../../features/observer/follow-mesh.ts'
 import type { Condition } from '../../discovery/lookup/conditions.ts'
 import { readHosts } from '../../deploy/rollout/hosts.ts'
-import { ANSWER_MS } from '../../nursery/inspect/ask-all.ts'
 import { escapeLogText } from '../../node/actor/safe-text.ts'
 import { includesName } from '../../node/input/names.ts'
 import { EXIT } from '../kit/command-error.ts'
@@ -125,7 +124,7 @@ function namesOf(meshView: MeshView, given: readonly string[], deployed: readonl
 
 async function readDeployed(meshView: MeshView): Promise<DeployedOutput[]> {
   // The right to read logs does not include the list of deployments.
-  const hosts = await readHosts(meshView, ANSWER_MS).catch(() => undefined)
+  const hosts = await readHosts(meshView, meshView.replyMs).catch(() => undefined)
   return (hosts?.answers ?? []).flatMap(({ host, deployments }) =>
     deployments.map(({ name }) => ({ name, host: host.id })),
   )

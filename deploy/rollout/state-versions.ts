@@ -13,7 +13,8 @@ import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { type MeshAccess, portalTo, readHosts } from './hosts.ts'
 
 /** The wait for each of three rounds of questions. After it, a release's state versions are unknown. @limit Internal */
-const STATE_VERSIONS_MS = 2_000
+// The first call to an instance may have to find a relay.
+const STATE_VERSIONS_MS = 5_000
 
 /**
  * The number of migrations of each kind that a deployment serves, sorted by kind. Undefined if that cannot be known.

@@ -11,7 +11,7 @@ import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 /** Maximum actors that one request to many queries concurrently. @limit Internal */
 export const MAX_ASKED_AT_ONCE = 64
 /** Default timeout for each actor, in milliseconds. */
-export const ANSWER_MS = 1_000
+const ANSWER_MS = 1_000
 /** How long an observer waits for a cancelled request to end. @limit Internal */
 // A frozen one would use up the usual second.
 export const OBSERVER_ACK_MS = 50

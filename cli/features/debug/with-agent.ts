@@ -41,16 +41,16 @@ export async function withAgent<T>(
   return await body(direct)
 }
 
-export async function answersPing(portal: Portal): Promise<boolean> {
+export async function answersPing(portal: Portal, replyMs = 0): Promise<boolean> {
   const roundTrip = portal.ping().catch(() => undefined)
-  return (await waitAtMost(STUCK_AFTER_MS, roundTrip)) !== undefined
+  return (await waitAtMost(Math.max(STUCK_AFTER_MS, replyMs), roundTrip)) !== undefined
 }
 
 async function requestAgent(meshView: MeshView, member: MemberSnapshot, purpose: Purpose): Promise<Target> {
   const { self } = meshView.observer
   const request: DebugRequest = { purpose, as: self.name, proof: await proveSameUser(meshView.mesh, self.id) }
   const parent = meshView.members().find(({ id }) => id === member.parent)
-  const answers = (actor: MemberSnapshot): Promise<boolean> => answersPing(meshView.portal(actor))
+  const answers = (actor: MemberSnapshot): Promise<boolean> => answersPing(meshView.portal(actor), meshView.replyMs)
   const askActor = async (): Promise<Target> => await ask(meshView.portal(member), DEBUG, request)
   // A hosting root with open grants cannot check the grants that its actor requires. An actor that answers can.
   const askIfRefused = async (remote: unknown): Promise<Target> => {

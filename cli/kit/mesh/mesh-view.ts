@@ -14,6 +14,8 @@ import { findOne } from './find-one.ts'
 
 /** Maximum meshes listed in a message. */
 const MAX_SHOWN_MESHES = 8
+/** A first reply through a relay that is 80 ms from both ends takes half of this. @limit Internal */
+const RELAYED_REPLY_MS = 5_000
 
 /** An observer connection, with the snapshot and member list that it last fetched. */
 export class MeshView implements AsyncDisposable {
@@ -39,7 +41,8 @@ export class MeshView implements AsyncDisposable {
   /** The default time for an actor's first reply. It includes a dial, and between hosts perhaps the search for a relay. */
   get replyMs(): number {
     const { profile } = this.#snapshot
-    return profiles[isProfileName(profile) ? profile : 'lan'].dialTimeout
+    const { dialTimeout } = profiles[isProfileName(profile) ? profile : 'lan']
+    return profile === 'loopback' ? dialTimeout : Math.max(dialTimeout, RELAYED_REPLY_MS)
   }
 
   snapshot(): DiscoverySnapshot {
