@@ -30,6 +30,7 @@ export function followLiveness(
   }
   liveness.follow({
     isAlive: (peer) => registry.get(peer) !== undefined,
+    nameOf: (peer) => registry.stored(peer)?.record.name,
     explainLoss: (peer) => {
       // After a block, a closed socket may be read before the overdue timers fire.
       noteLateness(overdueMs())

@@ -4,6 +4,7 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { ActorDied, type ActorRef, ActorTooSlow, Cancelled, LimitExceeded } from '../../node/errors/errors.ts'
+import { relayPeerOf } from '../../node/network/connections/multiaddrs.ts'
 import type { CallingNetwork } from '../../node/network/network.ts'
 import { MAX_STREAMS_PER_PEER } from '../../node/network/libp2p-node.ts'
 import { NoRoute } from '../../node/network/connections/dial-refusal.ts'
@@ -40,6 +41,8 @@ import { interceptSent } from './intercept-sent.ts'
 
 /** Attempts to open a stream when connections close during negotiation. */
 const MAX_OPENING_ATTEMPTS = 3
+/** How long the calls of a lost relayed connection wait to learn whether its relay still answers. @limit Internal */
+const RELAY_ANSWER_MS = 1_000
 /** Milliseconds in which an actor that is asked to end has to accept the lane for that request. */
 const CANCEL_OPENING_MS = 3_000
 /** Peers pinged for vitals. @limit Option */
@@ -340,7 +343,10 @@ export class Caller {
       try {
         connection = await this.#network.reach(target.id, target.addresses, scope?.signal)
         const stream = await openStream(connection, protocol, () => this.#network.liveness.isAlive(target.id), scope)
-        return libp2pWire(stream, this.#owners.of(target.id, connection))
+        return libp2pWire(stream, {
+          ...this.#owners.of(target.id, connection),
+          lostRelay: this.#relayCheck(connection),
+        })
       } catch (cause) {
         scope?.throwIfCancelled()
         // The connection was closing. Another may be open, or can be dialled.
@@ -348,6 +354,14 @@ export class Caller {
         throw await this.#openError(target, connection, cause)
       }
     }
+  }
+
+  /** Reads the relay's name now, because the registry forgets a root that has left. */
+  #relayCheck({ remoteAddr }: Connection): Wire['lostRelay'] {
+    const id = relayPeerOf(remoteAddr.toString())
+    if (id === undefined) return undefined
+    const relay = { name: this.#network.liveness.nameOf(id) ?? 'root', id }
+    return async () => ((await this.#network.answers(id, RELAY_ANSWER_MS)) ? undefined : relay)
   }
 
   async #openError(target: Target, connection: Connection | undefined, cause: unknown): Promise<Error> {

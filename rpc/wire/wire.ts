@@ -1,7 +1,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { setNewest } from '../../node/async/bounded.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
-import type { ProtocolError } from '../../node/errors/errors.ts'
+import type { ActorRef, ProtocolError } from '../../node/errors/errors.ts'
 import { isRelayed } from '../../node/network/connections/multiaddrs.ts'
 import { WindowBudget } from '../flow/window-budget.ts'
 import type { Stats } from '../stats/stats.ts'
@@ -50,6 +50,8 @@ export interface Wire {
   readonly link?: FlowLink | undefined
   /** Whether the connection is a unix socket or named pipe. */
   readonly isLocal?: boolean | undefined
+  /** Resolves to the connection's relay if that no longer answers. Only relayed connections have it. */
+  readonly lostRelay?: (() => Promise<ActorRef | undefined>) | undefined
   /** Raises the transport's own receive window to this many bytes. */
   readonly widen?: (bytes: number) => void
   /** Whether the peer is known to be alive; no timeout ends the wire then. */
@@ -57,7 +59,7 @@ export interface Wire {
 }
 
 /** The counters and callbacks that a wire reports to. */
-export type WireOwner = Pick<Wire, 'blame' | 'stats' | 'traffic' | 'link' | 'isLocal' | 'isPeerAlive'>
+export type WireOwner = Pick<Wire, 'blame' | 'stats' | 'traffic' | 'link' | 'isLocal' | 'lostRelay' | 'isPeerAlive'>
 
 /**
  * Wraps a libp2p stream as a wire.

@@ -7,6 +7,7 @@ export const ROOT_BLOCK_ADVICE = 'move long synchronous work into a child actor'
 /** The view of the mesh that a process has. */
 export interface LivenessView {
   isAlive(peer: string): boolean
+  nameOf?(peer: string): string | undefined
   /** Why a peer was declared dead although it may only have been blocked; undefined for other peers. */
   explainLoss?(peer: string): string | undefined
 }
@@ -38,6 +39,10 @@ export class Liveness {
 
   isAlive(peer: string): boolean {
     return this.#watched.has(peer) || this.#view?.isAlive(peer) === true
+  }
+
+  nameOf(peer: string): string | undefined {
+    return this.#view?.nameOf?.(peer)
   }
 
   /** Records that this root was blocked for about as long as other roots wait, or longer. */
