@@ -32,6 +32,9 @@ export interface DebugRequest {
   readonly proof?: Uint8Array | undefined
   /** Peer id of the program's terminal, which is admitted instead of the requester, here and in all later children. */
   readonly terminal?: string | undefined
+  readonly terminalAddresses?: readonly string[] | undefined
+  /** The peers to which the requester's agent has connected, so that the terminal can reach it. */
+  readonly meetAt?: readonly Target[] | undefined
 }
 
 /** A position in the user's source, after source maps. Lines count from 1. */
@@ -133,7 +136,12 @@ export interface AgentConfig {
   /** Set if the actor runs shipped code. */
   readonly shipped?: Shipped | undefined
   /** Set if the parent has started the agent, because the actor does not answer. There are no {@link ActorCalls} then. */
-  readonly byParent?: { readonly parent: Target; readonly viewer: string; readonly grants: ViewerGrants | undefined }
+  readonly byParent?: {
+    readonly parent: Target
+    readonly viewer: string
+    readonly grants: ViewerGrants | undefined
+    readonly meetAt: readonly Target[]
+  }
 }
 
 /** A stack trace. `isMapped` says that Node has applied source maps to it. */
@@ -144,11 +152,11 @@ export interface RawStack {
 
 /** Calls from the actor's thread to its agent. */
 export interface AgentCalls {
-  /** Returns the agent's address. */
-  admit(viewer: string, grants: ViewerGrants | undefined): Promise<Target>
+  /** Returns the agent's address, after it has connected to `meetAt`. */
+  admit(viewer: string, grants: ViewerGrants | undefined, meetAt: readonly Target[]): Promise<Target>
   setGrants(viewer: string, grants: ViewerGrants | undefined): void
   /** Attaches the program's terminal, which runs in this agent, to an agent. The default is this one. */
-  showInTerminal(agent?: Target): Promise<string>
+  showInTerminal(agent?: Target): Promise<Target>
   /** Passes the memory of {@link TERMINAL_FLAGS}. */
   shareTerminal(flags: Int32Array): void
   locate(stack: RawStack): Frame[]

@@ -23,11 +23,19 @@ import { unwrapped } from '../viewer/agent-client.ts'
 import { authorise, authoriseForChild, recordAct } from './access.ts'
 import { AgentThread } from './agent-thread.ts'
 import { Holds } from './holds.ts'
-import { startChildAgent } from './start-agent.ts'
+import { meetingPoints, startChildAgent } from './start-agent.ts'
 import { type Decision, stackOf, TaskStops } from './task-stops.ts'
 import { grantsOfActor } from '../../grants/lazy-grants.ts'
 
 type Decide = (error: unknown, args: readonly unknown[]) => Promise<Decision>
+
+/** The program's terminal, as one actor knows it. */
+interface Terminal extends Target {
+  readonly agent: AgentThread
+  /** The next actor on the way to it. The root has none. */
+  readonly via?: string
+  readonly meetAt?: readonly Target[]
+}
 
 /** The part of the debugger that runs in the actor's own thread. */
 export class ActorDebugger implements DebugHooks {
@@ -38,8 +46,7 @@ export class ActorDebugger implements DebugHooks {
   readonly #callSites = new WeakMap<object, Error>()
   readonly #capture = runInThisContext('(key) => { debugger }', CAPTURE_SCRIPT) as (key: object) => void
   #agent: AgentThread | undefined
-  /** The program's terminal, and the next actor on the way to it. The root has no such actor. */
-  #terminal: { readonly id: string; readonly agent: AgentThread; readonly via?: string } | undefined
+  #terminal: Terminal | undefined
   /** Set while calls wait for the terminal to attach. */
   #attaching: PromiseWithResolvers<void> | undefined
 
@@ -76,7 +83,7 @@ export class ActorDebugger implements DebugHooks {
     const agent = this.#startAgent()
     // The streams of a service that embeds this root are not ours to change.
     if (runtime.options.ownsProcess === true) agent.shareTerminal()
-    this.#terminal = { agent, id: await agent.calls.call('showInTerminal') }
+    this.#terminal = { ...(await agent.calls.call('showInTerminal')), agent }
     recordAct(runtime, requesterOf(runtime.discovery, runtime.self.id), runtime.self, 'prompt')
   }
 
@@ -90,10 +97,11 @@ export class ActorDebugger implements DebugHooks {
   /** Attaches the program's terminal to a new child. A child that cannot be debugged runs without it. */
   async enrolChild(child: Target, process: ActorProcess): Promise<void> {
     if (this.#terminal === undefined) return
+    const { id, addresses, meetAt } = this.#terminal
     const { rpc, scope, options, self } = this.#runtime
     const isHosted = process.host !== undefined || options.isHosted === true
     const proof = isHosted ? await proveSameUser(options.mesh, self.id) : undefined
-    const request: DebugRequest = { purpose: 'prompt', terminal: this.#terminal.id, proof }
+    const request: DebugRequest = { purpose: 'prompt', terminal: id, terminalAddresses: addresses, meetAt, proof }
     try {
       await scope.run(failAfter, AGENT_START_MS, () => ask(rpc.portal(child), DEBUG, request))
     } catch (error) {
@@ -105,20 +113,23 @@ export class ActorDebugger implements DebugHooks {
   /** Serves the built-in `debug`. Returns the address of the agent. */
   async admit(peer: string, given: unknown): Promise<Target> {
     const runtime = this.#runtime
-    const { purpose, as, terminal } = await authorise(runtime, this.#settings, peer, given).catch((error: unknown) => {
+    const request = await authorise(runtime, this.#settings, peer, given).catch((error: unknown) => {
       // The terminal for which calls wait will not come.
       if (runtime.rpc.isSameTree(peer)) this.#stopWaiting()
       throw error
     })
+    const { purpose, as, terminal, terminalAddresses = [] } = request
     if (terminal !== undefined && this.#attaching === undefined)
       throw new GreenroomError('DEBUG_REFUSED', `${runtime.self.name} does not wait for a terminal`)
     const by = requesterOf(runtime.discovery, peer, as)
     recordAct(runtime, by, runtime.self, purpose)
-    if (terminal === undefined) return await this.#startAgent().admit(peer, by)
+    if (terminal === undefined) return await this.#startAgent().admit(peer, by, meetingPoints(runtime, peer))
     try {
-      this.#terminal = { id: terminal, agent: this.#startAgent(), via: peer }
+      const viewer = { name: 'the terminal', id: terminal, addresses: terminalAddresses }
+      const meetAt = [...(request.meetAt ?? []), ...meetingPoints(runtime, peer, viewer)]
+      this.#terminal = { ...viewer, agent: this.#startAgent(), via: peer, meetAt }
       this.#terminal.agent.shareTerminal()
-      const agent = await this.#startAgent().admit(terminal, by)
+      const agent = await this.#startAgent().admit(terminal, by, meetAt)
       await this.#enrol(agent)
       return agent
     } finally {

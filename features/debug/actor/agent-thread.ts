@@ -3,6 +3,7 @@ import { targetOf } from '../../../discovery/records/actor-info.ts'
 import type { Operator } from '../../../node/actor/actor-events.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { describeError, GreenroomError } from '../../../node/errors/errors.ts'
+import { isRelayed } from '../../../node/network/connections/multiaddrs.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { exposeSkipTime } from '../../../node/scopes/clock.ts'
 import { Task } from '../../../rpc/callee/task.ts'
@@ -75,10 +76,10 @@ export class AgentThread {
     process.on('exit', this.#disconnect)
   }
 
-  async admit(viewer: string, by: Operator): Promise<Target> {
+  async admit(viewer: string, by: Operator, meetAt: readonly Target[]): Promise<Target> {
     this.#admitted += 1
     this.#requesters.set(viewer, by)
-    return await this.calls.call('admit', viewer, this.#updateGrants(viewer, by))
+    return await this.calls.call('admit', viewer, this.#updateGrants(viewer, by), meetAt)
   }
 
   /** Tells the agent of renewals and revocations. */
@@ -131,12 +132,19 @@ export class AgentThread {
 /** Lists the actors that may wait for this one: its parent, its connected peers and, for a root, the roots that probe it. */
 function pauseContext({ options, discovery, network, self }: ActorRuntime): PauseContext {
   const { registry } = discovery.state
-  const records = network.connections().flatMap(({ peer }) => registry.stored(peer)?.record ?? [])
+  const connections = network.connections()
+  const records = connections.flatMap(({ peer }) => registry.stored(peer)?.record ?? [])
   const others =
     options.parent === undefined
       ? [...records, ...registry.roots()].map(targetOf)
       : [options.parent, ...records.map(targetOf)]
   const targets = new Map(others.map((target) => [target.id, target]))
+  // The agent cannot search for a route, so it takes those of the actor.
+  for (const { peer, address } of connections) {
+    const target = targets.get(peer)
+    if (target !== undefined && isRelayed(address))
+      targets.set(peer, { ...target, addresses: [address, ...target.addresses] })
+  }
   targets.delete(self.id)
   const task = currentScope()
     .lineage()

@@ -6,7 +6,10 @@ import type { Duplex } from 'node:stream'
 import { pathToFileURL } from 'node:url'
 import { serialize } from 'node:v8'
 import { threadId, Worker, type WorkerOptions } from 'node:worker_threads'
+import { targetOf } from '../../../discovery/records/actor-info.ts'
 import { describeError, GreenroomError } from '../../../node/errors/errors.ts'
+import { punched } from '../../../node/network/connections/connection-kinds.ts'
+import { isExternalAddress } from '../../../node/network/connections/multiaddrs.ts'
 import { outsideScopes } from '../../../node/scopes/cancel-scope.ts'
 import { withLoopTimeout } from '../../../node/scopes/loop-timer.ts'
 import { threadEnvironment } from '../../../node/system/platform.ts'
@@ -52,7 +55,7 @@ export async function startChildAgent(runtime: ActorRuntime, child: ActorProcess
     actor: { name, id },
     threadId: carrier.threadId ?? 0,
     shipped: settingsOf({ options: child.bootSettings }, code).shipped,
-    byParent: { parent, viewer, grants: grantsOf(runtime, viewer) },
+    byParent: { parent, viewer, grants: grantsOf(runtime, viewer), meetAt: meetingPoints(runtime, viewer) },
   })
   try {
     return await withLoopTimeout(AGENT_START_MS, async (signal) => {
@@ -64,6 +67,22 @@ export async function startChildAgent(runtime: ActorRuntime, child: ActorProcess
       cause,
     })
   }
+}
+
+/** The peers to which an agent connects, because its viewer may not be able to dial it. It follows the requester's route. */
+export function meetingPoints(
+  { network: { routes }, discovery }: ActorRuntime,
+  requester: string,
+  viewer?: Target,
+): Target[] {
+  const targetsOf = (ids: string[]): Target[] =>
+    ids.flatMap((id) => discovery.state.registry.get(id) ?? []).map(targetOf)
+  const direct = routes.carrierTo(requester)
+  const relay = routes.relayTo(requester)
+  if (relay !== undefined) return targetsOf([relay])
+  if (direct !== undefined && punched.has(direct)) return targetsOf([...routes.recent])
+  const hasDialled = direct?.direction === 'outbound' && isExternalAddress(direct.remoteAddr.toString())
+  return hasDialled && viewer !== undefined ? [viewer] : []
 }
 
 async function askGuard(pipe: Duplex, options: WorkerOptions, signal: AbortSignal): Promise<Target> {

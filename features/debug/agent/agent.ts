@@ -1,11 +1,18 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { parentPort } from 'node:worker_threads'
 import { GreenroomError } from '../../../node/errors/errors.ts'
-import { relayIn } from '../../../node/network/connections/multiaddrs.ts'
+import {
+  isExternalAddress,
+  isRelayed,
+  relayedBy,
+  relayIn,
+  withPeer,
+} from '../../../node/network/connections/multiaddrs.ts'
 import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
 import { currentSignal } from '../../../node/scopes/cancel-scope.ts'
 import { sleep } from '../../../node/scopes/timeouts.ts'
 import { type AnyFunction, expose } from '../../../rpc/functions/exposed.ts'
+import type { Target } from '../../../rpc/caller/target.ts'
 import type { Client } from '../../../rpc/open-client.ts'
 import { startDebugNode } from '../debug-node.ts'
 import { PortCalls } from '../port-calls.ts'
@@ -33,7 +40,7 @@ const REDRAW_MS = 50
 export async function runAgent(config: AgentConfig): Promise<void> {
   const secrets = new MeshSecrets(config.secrets)
   const node = await startDebugNode(config.actor.name, { secret: secrets, listen: 'near', relay: config.relay })
-  new Agent(config, node, secrets).serve()
+  await new Agent(config, node, secrets).serve()
 }
 
 class Agent {
@@ -55,7 +62,7 @@ class Agent {
     void node.network.expiredSecrets.renewBy(renewSecrets)
   }
 
-  serve(): void {
+  async serve(): Promise<void> {
     const { network, rpc } = this.#node
     expose({ url: import.meta.url }, { ...this.#service() }, AGENT_NAMESPACE)
     rpc.allow(AGENT_NAMESPACE)
@@ -64,17 +71,35 @@ class Agent {
     if (byParent === undefined) return
     this.#viewers.admit(byParent.viewer)
     this.#viewers.setGrants(byParent.viewer, byParent.grants)
-    parentPort!.postMessage(this.#node.target())
+    parentPort!.postMessage(await this.#meet(byParent.meetAt))
+  }
+
+  /**
+   * Connects to the viewer or its relays, and returns the agent's address, also at those relays. An agent has no record,
+   * so nobody could plan a route to it.
+   */
+  async #meet(peers: readonly Target[]): Promise<Target> {
+    const { network } = this.#node
+    const addressesAt = async ({ id, addresses }: Target): Promise<string[]> => {
+      await network.acceptRelayed()
+      await network.connect(id, addresses)
+      const ports = addresses.filter((address) => isExternalAddress(address) && !isRelayed(address))
+      return ports.map((address) => relayedBy(withPeer(address, id)))
+    }
+    // The viewer may not need a connection that fails. If it does, its dial fails.
+    const relayed = await Promise.all(peers.map(async (peer) => await addressesAt(peer).catch(() => [])))
+    const self = this.#node.target()
+    return { ...self, addresses: [...self.addresses, ...relayed.flat()] }
   }
 
   #callsOfActor(renewSecrets: () => Promise<void>): AgentCalls {
     return {
-      admit: async (viewer, grants) => {
+      admit: async (viewer, grants, meetAt) => {
         this.#admitted += 1
         this.#viewers.admit(viewer)
         this.#viewers.setGrants(viewer, grants)
         await renewSecrets()
-        return this.#node.target()
+        return await this.#meet(meetAt)
       },
       setGrants: (viewer, grants) => this.#viewers.setGrants(viewer, grants),
       showInTerminal: async (agent) => {
@@ -83,7 +108,7 @@ class Agent {
         await renewSecrets()
         this.#terminal ??= new (await import('../viewer/program-terminal.ts')).ProgramTerminal()
         await this.#terminal.attach(this.#node.rpc.portal(agent ?? self))
-        return self.id
+        return self
       },
       shareTerminal: (flags) => {
         this.#terminalFlags = flags
