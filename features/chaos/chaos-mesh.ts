@@ -7,7 +7,10 @@ import { allValues, type Answer, askAll, unanswered } from '../../nursery/inspec
 import { ACT_TIMEOUT_MS } from '../observer/connected-observer.ts'
 import type { MeshObserver } from '../observer/mesh-observer.ts'
 import { CHAOS_FAULT, CHAOS_LINKS, CHAOS_STATUS } from './builtins.ts'
-import type { Fault, FaultKind } from './fault.ts'
+import type { Fault, FaultKind, LinkRule } from './fault.ts'
+
+/** How long a root has to confirm a link rule. The rule itself may hold a relayed answer back. @limit Internal */
+const RULE_ANSWER_MS = 2_000
 
 type Members = readonly MemberSnapshot[]
 
@@ -77,22 +80,14 @@ export class ChaosMesh {
   }
 
   /** Resolves once the fault is recorded and under way. */
-  async inject(fault: Fault, target: MemberSnapshot, { members, roots }: MeshSurvey, why: string): Promise<void> {
-    const { kind, forMs, delayMs = 0 } = fault
+  async inject(fault: Fault, target: MemberSnapshot, survey: MeshSurvey, why: string): Promise<void> {
+    const { kind, forMs } = fault
     const { self } = this.#observer
-    const parent = kind === 'kill' ? members.find(({ id }) => id === target.parent) : undefined
+    const parent = kind === 'kill' ? survey.members.find(({ id }) => id === target.parent) : undefined
     const [needsRule] = allValues(
       await this.#ask([parent ?? target], CHAOS_FAULT, kind, target.id, forMs, why, self.name),
     )
-    if (needsRule !== true || kind === 'kill') return
-    const rule = [kind, target.id, roots.map(({ id }) => id), delayMs, forMs] as const
-    const ownRoot = members.find(({ id }) => id === self.id)?.root
-    // This actor's own tree goes last, because its part may hold back the others' answers.
-    const answers: Answer<MemberSnapshot, unknown>[] = []
-    for (const group of [roots.filter(({ id }) => id !== ownRoot), roots.filter(({ id }) => id === ownRoot)])
-      answers.push(...(await this.#ask(group, CHAOS_LINKS, ...rule)))
-    // One root is enough for the fault to be under way. A silent one shows in the recovery check.
-    if (unanswered(answers).length === answers.length) allValues(answers)
+    if (needsRule === true && kind !== 'kill') await this.#sendRule({ ...fault, kind }, target, survey)
   }
 
   /** Waits until these actors have booted and answer. */
@@ -109,6 +104,32 @@ export class ChaosMesh {
     if (new Set(views.map(({ counts }) => counts.roots)).size > 1) return 'the roots disagree on who is in the mesh'
     if (new Set(views.map(({ arbiter }) => arbiter?.id)).size > 1) return 'the roots disagree on the arbiter'
     return views[0]?.arbiter === null ? 'there is no arbiter' : undefined
+  }
+
+  /** Gives each root the time that is left, so that all end the fault together. */
+  async #sendRule(fault: Fault & Pick<LinkRule, 'kind'>, target: MemberSnapshot, survey: MeshSurvey): Promise<void> {
+    const { kind, forMs, delayMs = 0 } = fault
+    const ids = survey.roots.map(({ id }) => id)
+    const ownRoot = survey.members.find(({ id }) => id === this.#observer.self.id)?.root
+    // Connecting must not use up the fault's time. A silent root shows in the recovery check.
+    const connected = await this.#ask(survey.roots, CHAOS_STATUS)
+    const roots = connected.filter(({ silent }) => silent === undefined).map(({ actor }) => actor)
+    // The target may relay the others' requests, and this actor's own part may hold back all answers.
+    const groups = [
+      roots.filter(({ id }) => id !== ownRoot && id !== target.root),
+      roots.filter(({ id }) => id !== ownRoot && id === target.root),
+      roots.filter(({ id }) => id === ownRoot),
+    ]
+    const endsAt = performance.now() + forMs
+    const answers: Answer<MemberSnapshot, unknown>[] = []
+    for (const group of groups) {
+      const leftMs = Math.max(0, Math.round(endsAt - performance.now()))
+      const send = (root: MemberSnapshot): Promise<unknown> =>
+        ask(this.#observer.portal(root), CHAOS_LINKS, kind, target.id, ids, delayMs, leftMs)
+      answers.push(...(await askAll(group, send, RULE_ANSWER_MS)))
+    }
+    // One root is enough for the fault to be under way.
+    if (unanswered(answers).length === answers.length) allValues([...answers, ...connected])
   }
 
   #noteIfAllowed(answer: Answer<MemberSnapshot, unknown>): void {
