@@ -22,6 +22,8 @@ export interface RootFacts {
   readonly isHere: boolean
   readonly vitals: ActorVitals | undefined
   readonly silent: string | undefined
+  /** Whether it has answered that this machine lacks a right. */
+  readonly isRefused: boolean
   readonly rttMs: number | undefined
   /** How far the root's clock is ahead of the local one, and the margin of error, in milliseconds. */
   readonly skew: { readonly ms: number; readonly error: number } | undefined
@@ -83,6 +85,14 @@ function judgeIsolation({ roots, host, joined, programs }: MeshFacts): Finding |
 
 function judgeRoot(root: RootFacts): (Finding | undefined)[] {
   const who = showRef(root.member)
+  if (root.isRefused)
+    return [
+      note(
+        'reachability',
+        `${who} answers, but was not examined: ${root.silent}`,
+        'run this on its machine, or get a grant',
+      ),
+    ]
   if (root.vitals === undefined && isUndialable(root))
     return [
       note(

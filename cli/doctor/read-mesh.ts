@@ -21,7 +21,8 @@ export async function readMesh(meshView: MeshView, timeoutMs: number): Promise<O
   const local = new Set((await readMeshFiles(meshView.mesh)).roots.map(({ peerId }) => peerId))
   const facts = await Promise.all(
     roots.map(async (member, i): Promise<RootFacts> => {
-      const { value, silent } = answers[i]!
+      const answer = answers[i]!
+      const { value, silent } = answer
       // Two machines may have one host name.
       const isHere = local.has(member.id)
       const { vitals, rttMs, skew } = value ?? {}
@@ -32,6 +33,7 @@ export async function readMesh(meshView: MeshView, timeoutMs: number): Promise<O
         rttMs,
         skew,
         silent,
+        isRefused: answer.silent !== undefined && answer.isRefused,
         dials: await dialAll(member, isHere && vitals !== undefined),
       }
     }),

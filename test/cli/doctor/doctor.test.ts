@@ -101,6 +101,7 @@ describe('a mesh', () => {
 
   test.each<[string, string, RootFacts]>([
     ['reachability', 'problem', root('b', { vitals: undefined, silent: 'no answer within 1000 ms' })],
+    ['reachability', 'note', root('b', { vitals: undefined, silent: 'the right see is missing', isRefused: true })],
     ['clock', 'warning', root('b', { skew: { ms: -MOST_SKEW_MS - 20, error: 10 } })],
     ['clock', 'problem', root('b', { skew: { ms: BROKEN_SKEW_MS + 20, error: 10 } })],
     ['event loop', 'warning', root('b', {}, { eventLoop: { delayMs: { p99: MOST_LOOP_LATE_MS + 1 } } })],
