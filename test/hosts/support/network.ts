@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { ownStartTime, isRunning } from '../../../node/system/platform.ts'
 import { deadline } from '../../support/headroom.ts'
 import { isAlive } from '../../support/process-watcher.ts'
+import { isRelayedRun, relayAllRoutes } from './relayed.ts'
 
 /** Matches our namespace names: the owner's pid, its start time and the host number. */
 const NAME = /^greenroom-(\d+)-(\d+)-(\d+)$/
@@ -132,6 +133,7 @@ class Namespaces implements Network {
       if (wiring === 'switched') this.#addSwitch()
       this.hosts = names.map((name, i) => this.#attach(name, i + 1, wiring))
       for (const name of names) untilPluggedIn(name)
+      if (isRelayedRun() && wiring === 'routed' && count > 1) relayAllRoutes(this.router)
     } catch (error) {
       this[Symbol.dispose]()
       throw error
