@@ -9,7 +9,7 @@ import { bindMethods } from './bind-methods.ts'
 import { BlockedPeers } from './connections/blocked-peers.ts'
 import { outsideScopes } from '../scopes/cancel-scope.ts'
 import { ConnectionEnds } from './connections/connection-ends.ts'
-import { abortUnresponsive, answers } from './connections/unresponsive-connections.ts'
+import { abortUnresponsive } from './connections/unresponsive-connections.ts'
 import { Dialling } from './connections/dialling.ts'
 import { IdleConnections } from './connections/idle-connections.ts'
 import type { DialBackClient } from './nat/dial-back.ts'
@@ -89,8 +89,6 @@ export interface CallingNetwork
   drop(peer: string, reason: Error, ms: number): void
   /** Replaces the set of banned peers. Their connections are aborted, and new ones are refused. */
   ban(peers: ReadonlySet<string>): void
-  /** Whether a peer answers a probe in time, over a connection that could carry a relayed one. */
-  answers(peer: string, withinMs: number): Promise<boolean>
   /** Aborts the connections to a peer that neither answer a probe nor move any other data in time. */
   abortUnresponsive(peer: string, withinMs: number): Promise<void>
   /** Calls back when a peer's last connection closes. Returns a function that unsubscribes. */
@@ -348,10 +346,6 @@ function wrap(
       blocked.ban(peers)
       for (const connection of node.getConnections())
         if (peers.has(connection.remotePeer.toString())) connection.abort(new Error('the peer was banned'))
-    },
-    answers: async (peer, withinMs) => {
-      const carrier = routes.carrierTo(peer)
-      return carrier !== undefined && (await answers(carrier, withinMs)) && carrier.status === 'open'
     },
     abortUnresponsive: async (peer, withinMs) =>
       await outsideScopes(async () => await abortUnresponsive(node.getConnections(peerIdFromString(peer)), withinMs)),

@@ -361,7 +361,12 @@ export class Caller {
     const id = relayPeerOf(remoteAddr.toString())
     if (id === undefined) return undefined
     const relay = { name: this.#network.liveness.nameOf(id) ?? 'root', id }
-    return async () => ((await this.#network.answers(id, RELAY_ANSWER_MS)) ? undefined : relay)
+    return async () => {
+      if (!this.#network.isConnected(id)) return relay
+      // A relay that stops ends its circuits before its connections.
+      const answered = await outsideScopes(async () => await this.roundTrips([relay], RELAY_ANSWER_MS))
+      return answered.has(id) ? undefined : relay
+    }
   }
 
   async #openError(target: Target, connection: Connection | undefined, cause: unknown): Promise<Error> {
