@@ -18,6 +18,7 @@ import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { type CallingNetwork, startCallingNetwork } from '../../node/network/network.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { isExternalAddress, withoutPeer } from '../../node/network/connections/multiaddrs.ts'
+import { localNetworkAdvice } from '../../node/network/connections/local-network.ts'
 import { visible } from '../../node/actor/safe-text.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import type { Target } from '../../rpc/caller/target.ts'
@@ -232,6 +233,6 @@ function unreachable(mesh: string, roots: readonly Target[], cause?: unknown): G
   const more = tried.length > MAX_SHOWN_ADDRESSES ? ` and ${tried.length - MAX_SHOWN_ADDRESSES} more` : ''
   const what = roots.length === 0 ? 'this machine knows of no running member' : `no root answers at ${shown}${more}`
   const why = roots.length === 1 && isForeignPeer(cause) ? `: ${FOREIGN_PEER}` : ''
-  const message = `mesh '${mesh}' cannot be reached from here: ${what}${why}`
+  const message = `mesh '${mesh}' cannot be reached from here: ${what}${why}${localNetworkAdvice(cause)}`
   return withRootsTried(new GreenroomError('MESH_UNREACHABLE', message, { cause }), roots)
 }
