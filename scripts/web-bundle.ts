@@ -26,6 +26,7 @@ const REPLACED = new Map([
   [join(root, 'node/system/early-gc.ts'), shim('absent')],
   [join(root, 'node/system/heap-size.ts'), shim('absent')],
   [join(root, 'rpc/access/loans.ts'), shim('absent')],
+  [join(root, 'rpc/access/users.ts'), shim('absent')],
   [join(root, 'rpc/codec/record-walks.ts'), shim('absent')],
   [join(root, 'rpc/stats/stats.ts'), shim('stats')],
 ])

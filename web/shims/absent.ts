@@ -1,4 +1,4 @@
-// What a page lacks: Node streams, a history, an actor's log, its list of waits, users to hide errors from,
+// What a page lacks: Node streams, a history, an actor's log, its list of waits, users to act for,
 // portals to lend, and control of the garbage collector.
 
 /** Used only with `instanceof`. */
@@ -16,6 +16,12 @@ export function isPortal(): false {
 export function lendPortals(): void {}
 
 export const LOAN_OVER = ''
+
+export function actingUser(): undefined {}
+
+export function withUser(functionId: string): string {
+  return functionId
+}
 
 export function causeToSend(): undefined {}
 
