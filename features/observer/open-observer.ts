@@ -24,6 +24,7 @@ import { operatorName } from '../../node/actor/operator-name.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { type Client, openClient } from '../../rpc/open-client.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { dropDeadRelays } from './drop-dead-relays.ts'
 import { followGrants } from '../grants/follow-grants.ts'
 import { guestInvitationOf, readJoinTarget } from '../../discovery/admission/join-target.ts'
 import { findSeeds } from '../joining/find-seeds.ts'
@@ -125,6 +126,7 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
       },
     })
     network.idle.start({ idleMs: OBSERVER_IDLE_MS, keeps: (peer) => peer === connection.gate.id })
+    dropDeadRelays(connection, network)
     return new ConnectedObserver(connection)
   } catch (error) {
     await close()

@@ -30,7 +30,7 @@ describe.skipIf(reason !== undefined)(`a shared neighbour${reason === undefined 
       using _frozen = freeze(await b.call('b-child', 'pid'))
       // The time for a reply includes the search for a relay.
       await expect(machines.greenroom(one, 'ping', 'b-child', '--count', '1', '--json', ...mesh)).rejects.toMatchObject(
-        { stdout: expect.stringContaining('3000 ms') },
+        { stdout: expect.stringContaining('5000 ms') },
       )
     }
     await a.stop()

@@ -47,6 +47,27 @@ describe.skipIf(reason !== undefined)(
       },
     )
 
+    test("ends the command's call when it freezes, and the mesh has given it up", async () => {
+      using machines = startMachines(4)
+      const [hub, spare, far, laptop] = machines.hosts as [Host, Host, Host, Host]
+      machines.network.split([far], [laptop])
+      const up1 = await startUp(machines, hub)
+      const join = await machines.greenroom(hub, 'invite', ...mesh)
+      await machines.greenroom(spare, 'join', join)
+      const relays = { up1, up2: await startUp(machines, spare) }
+      const b = await startRoot(machines, far, { name: 'b', join })
+      await eventually('b lists both', async () => await b.call('b', 'lists', 'up2'), 30_000)
+      await machines.greenroom(laptop, 'join', join)
+      const args = ['call', 'b', 'routes#nap', '600000', '0', ...mesh]
+      const command = await machines.start(laptop, 'cli/index.ts', { args })
+      await eventually('the call runs', async () => (await b.call('b', 'naps')) === 1, 30_000)
+      // The command is in no registry, so it has no name.
+      const [relay] = await b.call('b', 'relaysTo', '')
+      using _frozen = freeze(relays[relay as 'up1' | 'up2'].pid)
+      expect((await command.waitForExit(60_000)).code).not.toBe(0)
+      expect(command.stderr.join('\n')).toContain(`its relay ${relay}`)
+    })
+
     test('is not used to go around a peer that is only frozen', async () => {
       using machines = startMachines(3)
       const [hub, one, two] = machines.hosts as [Host, Host, Host]

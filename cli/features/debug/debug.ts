@@ -49,7 +49,11 @@ async function runPrompt(agent: AgentClient, member: MemberSnapshot, output: Out
       for await (const stops of agent.stream('watch')) queue.update(agent, stops)
     } catch (error) {
       if (!(error instanceof ActorDied)) throw error
-      throw new CommandError('DEBUG_FAILED', EXIT.failed, `${showRef(member)} has ended, or cannot be reached any more`)
+      throw new CommandError(
+        'DEBUG_FAILED',
+        EXIT.failed,
+        `${showRef(member)} has ended, or cannot be reached any more: ${error.message}`,
+      )
     } finally {
       prompt.close()
     }

@@ -1,5 +1,6 @@
 import { openMesh } from '../../../discovery/admission/mesh-files.ts'
 import { failAfter, type MemberSnapshot, moveOnAfter, type Portal } from '../../../index.ts'
+import { NoRoute } from '../../../node/network/connections/dial-refusal.ts'
 import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
 import { startDebugNode } from '../../../features/debug/debug-node.ts'
 import { AGENT_START_MS } from '../../../features/debug/limits.ts'
@@ -41,8 +42,8 @@ export async function withAgent<T>(
   return await body(direct)
 }
 
-export async function answersPing(portal: Portal, replyMs = 0): Promise<boolean> {
-  const roundTrip = portal.ping().catch(() => undefined)
+export async function answersPing(portal: Portal, replyMs = 0, failures: Error[] = []): Promise<boolean> {
+  const roundTrip = portal.ping().catch((error: Error) => void failures.push(error))
   return (await waitAtMost(Math.max(STUCK_AFTER_MS, replyMs), roundTrip)) !== undefined
 }
 
@@ -50,7 +51,9 @@ async function requestAgent(meshView: MeshView, member: MemberSnapshot, purpose:
   const { self } = meshView.observer
   const request: DebugRequest = { purpose, as: self.name, proof: await proveSameUser(meshView.mesh, self.id) }
   const parent = meshView.members().find(({ id }) => id === member.parent)
-  const answers = (actor: MemberSnapshot): Promise<boolean> => answersPing(meshView.portal(actor), meshView.replyMs)
+  const failures: Error[] = []
+  const answers = (actor: MemberSnapshot): Promise<boolean> =>
+    answersPing(meshView.portal(actor), meshView.replyMs, failures)
   const askActor = async (): Promise<Target> => await ask(meshView.portal(member), DEBUG, request)
   // A hosting root with open grants cannot check the grants that its actor requires. An actor that answers can.
   const askIfRefused = async (remote: unknown): Promise<Target> => {
@@ -71,6 +74,8 @@ async function requestAgent(meshView: MeshView, member: MemberSnapshot, purpose:
       `${member.name} runs a release of greenroom without the debugger: update it`,
     )
   }
+  const noRoute = failures.find(({ cause }) => cause instanceof NoRoute)
+  if (noRoute !== undefined) throw noRoute
   throw new CommandError(
     'DEBUG_FAILED',
     EXIT.failed,
