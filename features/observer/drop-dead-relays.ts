@@ -17,7 +17,9 @@ const LAST_PROBE_MS = 1_000
 export function dropDeadRelays(connection: ObserverConnection, network: CallingNetwork): void {
   const work = async (): Promise<number> => {
     const inUse = new Set(network.connections().flatMap(({ address }) => relayPeerOf(address) ?? []))
-    const relays = [...inUse].filter(network.isConnected).map((id) => ({ id, name: 'a relay', addresses: [] }))
+    const relays = [...inUse]
+      .filter((id) => network.isConnected(id))
+      .map((id) => ({ id, name: 'a relay', addresses: [] }))
     const silent = unanswered(await askAll(relays, async (relay) => await connection.ping(relay), GATE_TIMEOUT_MS))
     if (silent.length === 0) return CONNECTION_CHECK_MS
     const listed = new Set((await connection.members()).map(({ id }) => id))
