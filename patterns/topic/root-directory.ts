@@ -22,7 +22,7 @@ import { hashesOf, listsTopic, mayPublish } from './topic-hashes.ts'
 export const TOPIC_ANNOUNCE_MS = 5_000
 /** Milliseconds in which a subscriber may reach a new publisher, before that one dials the subscriber. */
 const SUBSCRIBER_HEAD_START_MS = 2_000
-/** After this part of `TOPIC_ANNOUNCE_MS`, the subscriber advertises `awaits`. Gossip has the rest to bring it to the publisher. */
+/** After this part of `TOPIC_ANNOUNCE_MS`, a subscriber without a route advertises `awaits`. Gossip has the rest to bring it to the publisher. */
 const AWAITS_AFTER_MS = 3_000
 /** Milliseconds for which changes of the advert `awaits` are collected. */
 const AWAITS_BATCH_MS = 50
@@ -37,7 +37,9 @@ interface Root {
   hasSubscribed: boolean
   /** Whether a wait for it has failed since its last answer. */
   isSilent: boolean
-  /** Whether its topics are listed in `awaits`, which begins before that. */
+  /** Whether a wait for it has lasted `AWAITS_AFTER_MS` or failed, since its last answer. */
+  isLate?: boolean
+  /** Whether its topics are listed in `awaits`, because it is late and has no route. */
   isAwaited?: boolean
 }
 
@@ -212,11 +214,13 @@ export class RootDirectory {
           `${peer.name} does not answer: topic messages to and from its tree may be lost until it does`,
         )
       root.isSilent = true
-      this.#advertiseWait(root)
     }
   }
 
+  /** A publisher with a route is only busy. A new record from each of its subscribers would slow the whole mesh. */
   #advertiseWait(root: Root): void {
+    root.isLate = true
+    if (this.#discovery.hasRoute(root.announcer.peer.id)) return
     root.isAwaited = true
     this.#updateAwaits()
   }
@@ -254,10 +258,13 @@ export class RootDirectory {
     const reply = await peer.ask(TOPIC_INTEREST, role, interests).catch((error: unknown) => {
       if (lacksTopics(error)) return null
       if (!peer.isMember || isStopping(error)) peer.close()
+      // The route may have gone meanwhile.
+      else if (root.isLate === true) this.#advertiseWait(root)
       throw error
     })
     if (root.isAwaited === true) this.#updateAwaits()
     root.isAwaited = false
+    root.isLate = false
     root.isSilent = false
     if (reply !== null && !peer.isClosed) this.receive(peer.id, readInterests(reply))
     // Its own greeting may have overtaken this reply.

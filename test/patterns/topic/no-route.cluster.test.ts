@@ -106,6 +106,27 @@ test.skipIf(hasNoNetwork).for([
   },
 )
 
+test.skipIf(hasNoNetwork)(
+  'a flush fails once a subscriber has lost the connection on which it had announced itself in vain (needs root)',
+  { timeout },
+  async ({ skip }) => {
+    using machines = meshHosts(3, skip)
+    const { network, hosts } = machines
+    await using hub = await startOn(machines, 0, 'hub', { relay: 'off' })
+    await using reader = await startOn(machines, 1, 'reader')
+    await using writer = await startOn(machines, 2, 'writer')
+    await Promise.all([writer.meet('reader'), reader.meet('writer')])
+    await hub.ask('listen', 'prices', 1)
+    await writer.ask('send', 'prices', 1)
+    expect(await hub.ask('tally')).toEqual(complete(1))
+    using _cut = block(network.router, hosts[1]!, [hosts[2]!], 'drop')
+    await reader.ask('listen', 'prices', 1)
+    await expect
+      .poll(async () => await writer.ask('flush'), { timeout: deadline(60_000) })
+      .toMatch(routeFrom('writer', 'reader'))
+  },
+)
+
 test.skipIf(hasNoNetwork).for([
   { topic: 'prices', code: 1 },
   { topic: 'new', code: 0 },
