@@ -4,9 +4,10 @@ import { isError } from '../../node/errors/is-error.ts'
 import { isRefusal } from '../../node/network/connections/dial-refusal.ts'
 import { isForeignPeer } from './foreign-peer.ts'
 
-/** Classifies a failed dial. */
-export function outcomeOf(error: unknown): Exclude<DialOutcome, 'reached'> {
-  return isRefusal(error) ? 'refused' : 'failed'
+/** Classifies a failed dial. @param isChecking whether the port has refused, and relays are still being asked */
+export function outcomeOf(error: unknown, isChecking = false): Exclude<DialOutcome, 'reached'> {
+  if (isRefusal(error)) return 'refused'
+  return isChecking ? 'undecided' : 'failed'
 }
 
 /** Whether the handshake failed, perhaps over a different secret. libp2p keeps only the original error's message. */

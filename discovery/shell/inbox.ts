@@ -27,7 +27,7 @@ const MAX_WATCHED_PEERS = 8_192
 /** How a message arrived. For gossip, `from` is the neighbour that forwarded it. */
 export type Via = 'stream' | 'gossip'
 
-/** `left out` means dropped because of a limit, without blaming the sender. */
+/** `left out` means dropped because of a limit or as a repeat, without blaming the sender. */
 export type Verdict = 'taken' | 'refused' | 'left out'
 
 /** Counts since the actor started. */
@@ -43,6 +43,8 @@ export interface InboxOptions {
   readonly self: string
   /** Verifies a record received from a neighbour. @throws BadRecord */
   readonly open: (signed: SignedRecord, from: string, via: Via) => ActorRecord
+  /** Whether gossip has no news, so that it is neither read nor forwarded. */
+  readonly isRepeat: (message: Message) => boolean
   readonly onMessage: (from: string, via: Via, message: Message) => void
   /** Reports a protocol violation. */
   readonly onViolation: (peer: string, error: ProtocolError) => void
@@ -168,6 +170,7 @@ export class Inbox {
     } catch (error) {
       return this.refuse(from, via, error)
     }
+    if (via === 'gossip' && this.#options.isRepeat(message)) return 'left out'
     this.#options.onMessage(from, via, message)
     return 'taken'
   }

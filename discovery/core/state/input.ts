@@ -19,8 +19,11 @@ export type TimerName =
   | 'claims'
   | 'claimTable'
 
-/** `refused` means that the port is closed or has another peer. `failed` is any less certain failure. */
-export type DialOutcome = 'reached' | 'refused' | 'failed'
+/**
+ * `refused` means that the port is closed or has another peer, and that no relay reaches the peer. `undecided` means that
+ * the relays were still being asked when the time was up. `failed` is any less certain failure.
+ */
+export type DialOutcome = 'reached' | 'refused' | 'undecided' | 'failed'
 
 /** A seed: the addresses of an actor that may not be in the registry yet. */
 export interface PeerHint {

@@ -3,6 +3,10 @@ import { fnv, mix } from '../registry/digest.ts'
 
 /** The number of monitoring rings. With at most this many other roots, each root monitors all of them. */
 export const RINGS = 6
+/** The rings in use in a large mesh, where they seldom overlap. Each ring costs a root two links. */
+export const LARGE_MESH_RINGS = 4
+/** Up to this many other roots, a mesh uses all rings. */
+const MAX_OTHERS_OF_ALL_RINGS = 2 * RINGS
 /** Maximum successors monitored per ring while few of them answer. */
 export const MAX_REACH = 16
 
@@ -14,7 +18,7 @@ interface Position {
 
 /**
  * The monitoring topology. Each ring orders all roots by a hash of the ring number and peer id, and each root probes
- * its successor on every ring. So a root has about {@link RINGS} independent monitors in a mesh of any size (the
+ * its successor on every ring. So a root has four to six independent monitors in a mesh of any size (the
  * expander of Rapid, Suresh et al., USENIX ATC 2018).
  *
  * Only the two neighbours per ring are stored. All roots are rescanned only when a neighbour leaves, which is `2 *
@@ -36,6 +40,11 @@ export class Rings {
     return this.#others
   }
 
+  /** Whether the mesh has more than 13 roots, and so uses only {@link LARGE_MESH_RINGS}. */
+  get isLarge(): boolean {
+    return this.#others > MAX_OTHERS_OF_ALL_RINGS
+  }
+
   /** Successors monitored per ring; normally one. */
   get reach(): number {
     return this.#reach
@@ -53,14 +62,14 @@ export class Rings {
     if (peerId === self) return
     this.#setSelf(self)
     this.#others++
-    if (this.#stale || this.#reach > 1 || this.#others <= RINGS + 1) this.#stale = true
+    if (this.#stale || this.#reach > 1 || this.#others <= MAX_OTHERS_OF_ALL_RINGS + 1) this.#stale = true
     else if (this.#place(peerId)) this.#collect()
   }
 
   remove(peerId: string, self: string): void {
     if (peerId === self) return
     this.#others--
-    if (this.#neighbours.has(peerId) || this.#others <= RINGS) this.#stale = true
+    if (this.#neighbours.has(peerId) || !this.isLarge) this.#stale = true
   }
 
   /** The roots that this root monitors. `roots` lists all live roots and is called only for a rescan. */
@@ -73,6 +82,13 @@ export class Rings {
   neighbours(roots: () => Iterable<ActorRecord>): ReadonlySet<string> {
     this.#refresh(roots)
     return this.#neighbours
+  }
+
+  /** The first ring on which this root monitors another, counted from 0, or the number of rings if there is none. */
+  ringOf(peerId: string, roots: () => Iterable<ActorRecord>): number {
+    this.#refresh(roots)
+    const ring = this.#after.findIndex((after) => after.peerId === peerId)
+    return ring === -1 ? this.#after.length : ring
   }
 
   #setSelf(self: string): void {
@@ -105,8 +121,9 @@ export class Rings {
   /** Makes a root a neighbour on each ring where it is closer. Returns whether it was on any. */
   #place(peerId: string): boolean {
     const seed = fnv(peerId)
+    const rings = this.isLarge ? LARGE_MESH_RINGS : RINGS
     let closer = false
-    for (let ring = 0; ring < RINGS; ring++) {
+    for (let ring = 0; ring < rings; ring++) {
       const away = (positionOn(ring, seed) - (this.#own[ring] ?? 0)) >>> 0
       const place: Position = { peerId, distance: away === 0 && peerId < this.#self ? 2 ** 32 : away }
       const after = this.#after[ring]

@@ -3,7 +3,6 @@ import type { Merge } from '../registry/change.ts'
 import type { VerifiedRecord } from '../registry/fact.ts'
 import { compareVersions } from '../registry/version.ts'
 import { enqueue } from '../state/outbox.ts'
-import { RINGS } from '../state/rings.ts'
 import { type CoreState, ownRecord, type Turn } from '../state/state.ts'
 
 /*
@@ -22,8 +21,7 @@ export function announceJoiner(turn: Turn, known: VerifiedRecord, { changes }: M
   const { peerId, parent, rev } = known.record
   const areRoots = parent === undefined && ownRecord(state).parent === undefined
   const isNew = rev === 0 && changes[0]?.type === 'up'
-  const isSmallMesh = rings.others <= 2 * RINGS
-  if (!areRoots || !isNew || isSmallMesh) return
+  if (!areRoots || !isNew || !rings.isLarge) return
   const isNeighbour = rings.neighbours(() => state.registry.roots()).has(peerId)
   enqueue(turn, 'mesh', { kind: 'record', known }, (isNeighbour ? neighbourDelay : seedDelay) * (1 + rng()))
 }

@@ -10,6 +10,9 @@ import { setTimerBy, ownRecord, send, type Turn } from '../state/state.ts'
 export function onProbe(turn: Turn, from: string, { seq }: Probe): void {
   const { state, now } = turn
   send(turn, from, { type: 'ack', seq, digest: state.registry.digest })
+  // The sender needs this link. Releases before 0.8.0 monitor on all rings in a large mesh too.
+  const link = state.links.get(from)
+  if (link !== undefined) link.idleSince = undefined
   const suspicion = state.liveness.suspicions.get(from)
   // Notify a sender that is suspected or declared dead, so that it can refute.
   if (suspicion !== undefined) {

@@ -4,6 +4,7 @@ import { claimLinks, onClaimLink } from '../leases/claims.ts'
 import { addDial, moveTo, onFailed, onRefused, planDials, wantRoot } from './dials.ts'
 import { noteSample } from './isolation.ts'
 import { onLostRefused } from './lost-roots.ts'
+import { electorsToLink } from '../state/electorate.ts'
 import type { DialOutcome, PeerHint } from '../state/input.ts'
 import { notifySuspect } from './probes.ts'
 import { startPull } from './pull.ts'
@@ -19,6 +20,9 @@ import { wantedLinks } from './wanted-links.ts'
  * committee members. A child's neighbour is its parent. A closed connection causes a redial, and is no verdict by
  * itself. The lower peer id of a pair dials, to avoid duplicate connections.
  */
+
+/** The watchers of a root that check its closed connection at once. */
+const FIRST_WATCHERS = 2
 
 /** Adds seeds. */
 export function addPeers(turn: Turn, peers: readonly PeerHint[]): void {
@@ -96,14 +100,27 @@ export function onDisconnected(turn: Turn, peerId: string): void {
     const addrs = record?.addrs ?? state.parentAddrs
     if (peerId === own.parent && addrs.length > 0) addDial(turn, peerId, addrs, undefined, now)
   } else if (record !== undefined && record.parent === undefined && wantedLinks(turn).has(peerId)) {
-    // Both sides may redial. A head start avoids a duplicate connection.
-    const headStart = own.peerId < peerId ? 0 : state.profile.grace / 4
-    addDial(turn, peerId, record.addrs, record.inc, now + headStart).urgent = true
+    addDial(turn, peerId, record.addrs, record.inc, now + redialDelay(turn, peerId)).urgent = true
   } else if (record === undefined && link.seed !== undefined && state.registry.tombstone(peerId)?.state !== 'left') {
     // A seed disconnected before it sent its record.
     addDial(turn, peerId, link.seed, undefined, now)
   }
   planDials(turn)
+}
+
+/**
+ * The wait before a neighbour whose connection has closed is dialled. It has probably crashed, and each check of that
+ * involves several relays. So in a large mesh its first watchers check it, and its other neighbours follow ring by
+ * ring if no verdict comes. Links for elections and claims cannot wait.
+ */
+function redialDelay(turn: Turn, peerId: string): number {
+  const { state, rng } = turn
+  const { liveness, registry, profile } = state
+  const turnsBefore = liveness.rings.ringOf(peerId, () => registry.roots()) - FIRST_WATCHERS + 1
+  const isNeeded = electorsToLink(state).includes(peerId) || claimLinks(turn).includes(peerId)
+  if (liveness.rings.isLarge && turnsBefore > 0 && !isNeeded) return (turnsBefore + rng()) * profile.dialFallback
+  // Both sides may redial. A head start avoids a duplicate connection.
+  return ownRecord(state).peerId < peerId ? 0 : profile.grace / 4
 }
 
 export function onDialled(turn: Turn, peerId: string, outcome: DialOutcome): void {
@@ -123,6 +140,8 @@ export function onDialled(turn: Turn, peerId: string, outcome: DialOutcome): voi
       onFailed(turn, dial, 1)
       dial.nextAt = Math.max(dial.nextAt, now + state.profile.dialTimeout)
     } else if (outcome === 'refused') onRefused(turn, dial)
+    // The next dial waits for the same search.
+    else if (outcome === 'undecided') dial.nextAt = now
     else onFailed(turn, dial, rng())
   }
   planDials(turn)

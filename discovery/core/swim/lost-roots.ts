@@ -2,7 +2,7 @@ import { jitter } from '../../../node/async/backoff.ts'
 import { evictOldest } from '../../../node/async/bounded.ts'
 import { reviewSample } from './isolation.ts'
 import type { Lost } from '../state/liveness.ts'
-import { ownRecord, type Turn } from '../state/state.ts'
+import { type CoreState, ownRecord, type Turn } from '../state/state.ts'
 
 /** Above this many roots, each redials lost roots proportionally less often. */
 const lostDialers = 32
@@ -42,6 +42,11 @@ export function areLocal(addrs: readonly string[]): boolean {
   return addrs.every((address) => localAddress.test(address))
 }
 
+/** How many times less often a root dials absent ones. The rest of a large mesh dials too, and one contact is enough. */
+export function redialSlowdown({ liveness }: CoreState): number {
+  return Math.max(1, liveness.rings.others / lostDialers)
+}
+
 /** Dials some lost roots. Returns the time of the next attempt. */
 export function dialLost(turn: Turn): number {
   const { state, now, rng } = turn
@@ -50,8 +55,7 @@ export function dialLost(turn: Turn): number {
     state.lostAt = Infinity
     return Infinity
   }
-  // The rest of a large mesh dials as well, and one contact is enough.
-  const pause = profile.lostRetry * Math.max(1, state.liveness.rings.others / lostDialers)
+  const pause = profile.lostRetry * redialSlowdown(state)
   // After a split, one root should dial soon, at the pace of the remaining mesh rather than the original one.
   if (state.lostAt > now + 1.5 * pause) state.lostAt = now + pause * rng()
   if (now < state.lostAt) return state.lostAt

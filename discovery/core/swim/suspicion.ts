@@ -207,6 +207,8 @@ export function isSmallMesh({ liveness }: CoreState): boolean {
 
 /** The expected confirmations: all roots except the accuser, the suspect and one that may be faulty. */
 function confirmations({ liveness }: CoreState): number {
+  // In a large mesh a root has four watchers, and two of them may be the same.
+  if (liveness.rings.isLarge) return CONFIRMATIONS - 1
   return Math.max(0, Math.min(CONFIRMATIONS, liveness.rings.others - 2))
 }
 

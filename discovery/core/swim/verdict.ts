@@ -3,10 +3,12 @@ import type { Change } from '../registry/change.ts'
 import type { EndNotice } from '../registry/fact.ts'
 import { keepAddresses } from './lost-roots.ts'
 import { noteSlow } from './overload.ts'
+import type { Message } from '../state/messages.ts'
 import { enqueue, type Audience } from '../state/outbox.ts'
 import { noteOlderRoot } from '../state/peer-profiles.ts'
 import { noteRoot } from '../election/partition-weight.ts'
 import { type CoreState, emit, ownRecord, type Turn } from '../state/state.ts'
+import { compareLeaderClaims } from '../state/token.ts'
 import { compareGenerations } from '../registry/version.ts'
 
 /** Declares an actor dead on local evidence and publishes the notice. */
@@ -18,6 +20,23 @@ export function declareDead(turn: Turn, { peerId, inc, rev }: ActorRecord, audie
   state.counters.verdicts++
   applyChanges(turn, merge.changes)
   enqueue(turn, audience, { kind: 'end', end })
+}
+
+/**
+ * Whether gossip only repeats deaths that this root has passed on. Each watcher publishes its own notice, and gossipsub
+ * would take every one of them to every root.
+ */
+export function repeatsDeaths({ registry, outbox, election }: CoreState, message: Message): boolean {
+  if (message.type !== 'facts' || message.facts.length === 0) return false
+  const { claim, facts, offset = 0 } = message
+  if (offset > election.offset) return false
+  if (claim !== null && (election.claim === undefined || compareLeaderClaims(claim, election.claim) > 0)) return false
+  return facts.every((fact) => {
+    // A queued notice has not been passed on. This one takes its place.
+    if (fact.kind !== 'end' || fact.end.state !== 'dead' || outbox.mesh.has(fact.end.peerId)) return false
+    const known = registry.tombstone(fact.end.peerId)
+    return known !== undefined && compareGenerations(fact.end, known) <= 0
+  })
 }
 
 /** Emits registry changes and updates the state that depends on the set of roots. */

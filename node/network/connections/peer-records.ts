@@ -25,6 +25,8 @@ interface Results {
   /** A dial that ignores open connections. */
   newDial: Connection
   search: Found
+  /** The rest of a search after the peer's port has refused. */
+  refusalCheck: Found
 }
 
 /** What an actor knows of its dials of one peer, and of its routes to it. Times are those of `performance.now()`. */

@@ -82,6 +82,11 @@ export class Routes implements RelayHistory {
     return this.#peers.find(peer)?.failure?.text
   }
 
+  /** Whether a peer's port has refused a dial, and no relay has said yet whether it reaches the peer. */
+  isCheckingRefusal(peer: string): boolean {
+    return this.#peers.find(peer)?.running.has('refusalCheck') === true && !this.#dialling.isAccepted(peer)
+  }
+
   /**
    * Looks for a way around a silent connection. Returns whether the peer answers through a relay.
    *
@@ -98,7 +103,11 @@ export class Routes implements RelayHistory {
   async #dialOrRelay(route: RouteParts, peer: string, dial: Promise<Connection>, isCall: boolean): Promise<Connection> {
     if (!(await this.#needsRelay(peer, dial)) || this.#nextAttempt(route, peer, isCall) === 'dial') return await dial
     const search = this.#search(route, peer, isCall)
-    const first = await Promise.race([dial.catch(async () => await search), search])
+    const afterFailure = async (error: unknown): Promise<Found> => {
+      if (isRefusal(error)) void this.#peers.of(peer).share('refusalCheck', async () => await search)
+      return await search
+    }
+    const first = await Promise.race([dial.catch(afterFailure), search])
     if (isConnection(first)) return first
     try {
       return await this.#dialOrReturnedRelay(route, peer, dial)

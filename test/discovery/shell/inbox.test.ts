@@ -48,6 +48,7 @@ beforeEach(() => {
   breaches = []
   intake = new Inbox({
     self: 'self',
+    isRepeat: () => false,
     open: slowly,
     onMessage: (from, _, message) => taken.push({ from, message }),
     onViolation: (peer) => breaches.push(peer),
@@ -75,6 +76,7 @@ test('the record verifier is given the sending neighbour and the channel', async
   using open = new DisposableStack()
   const other = new Inbox({
     self: 'self',
+    isRepeat: () => false,
     open: (signed, from, via) => {
       told.push([unseal(signed).peerId, from, via])
       return unseal(signed)
@@ -147,7 +149,7 @@ test.each([
 
 test('a page of forged records costs one signature check', async () => {
   const open = vi.fn(slowly)
-  const inbox = new Inbox({ self: 'self', open, onMessage: () => {}, onViolation: () => {} })
+  const inbox = new Inbox({ self: 'self', isRepeat: () => false, open, onMessage: () => {}, onViolation: () => {} })
   expect(await inbox.receive('a', 'stream', page(4_000, 'forged'), 1_000_000)).toBe('refused')
   inbox.close()
   expect(open).toHaveBeenCalledOnce()

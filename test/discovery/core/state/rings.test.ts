@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { MAX_REACH, RINGS, Rings } from '../../../../discovery/core/state/rings.ts'
+import { LARGE_MESH_RINGS, MAX_REACH, RINGS, Rings } from '../../../../discovery/core/state/rings.ts'
 import type { ActorRecord } from '../../../../discovery/records/record.ts'
 import { pick, seeded, shuffled } from '../../../simulator/rng.ts'
 import { record } from '../../support/core-harness.ts'
@@ -64,11 +64,23 @@ describe('roots on rings', () => {
     const watchers = new Map<string, number>()
     for (const self of names(200)) {
       const { successors, neighbours } = viewOf(self, names(200))
-      expect(successors.length).toBeLessThanOrEqual(RINGS)
-      expect(neighbours.length).toBeLessThanOrEqual(2 * RINGS)
+      expect(successors.length).toBeLessThanOrEqual(LARGE_MESH_RINGS)
+      expect(neighbours.length).toBeLessThanOrEqual(2 * LARGE_MESH_RINGS)
       for (const peerId of successors) watchers.set(peerId, (watchers.get(peerId) ?? 0) + 1)
     }
-    expect(Math.min(...names(200).map((peerId) => watchers.get(peerId) ?? 0))).toBeGreaterThanOrEqual(RINGS - 2)
+    expect(Math.min(...names(200).map((peerId) => watchers.get(peerId) ?? 0))).toBeGreaterThanOrEqual(
+      LARGE_MESH_RINGS - 1,
+    )
+  })
+
+  test('the fourteenth root ends the last two rings, and they return when it leaves', () => {
+    const mostWatched = (views: View[]): number => Math.max(...views.map(({ successors }) => successors.length))
+    const views = names(13).map((self) => viewOf(self, names(13)))
+    expect(mostWatched(views)).toBe(RINGS)
+    for (const view of views) view.add('newcomer')
+    expect(mostWatched(views)).toBe(LARGE_MESH_RINGS)
+    for (const view of views) view.remove('newcomer')
+    expect(mostWatched(views)).toBe(RINGS)
   })
 
   test('a wider reach watches more successors per ring, up to a limit, and can shrink again', () => {

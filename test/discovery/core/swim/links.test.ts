@@ -132,6 +132,48 @@ describe('a closed connection', () => {
     expect(published(core.pass(100))).toContainEqual(endFact('z', { by: 'm' }))
   })
 
+  test('is a death also when the search for relays outlasts the dials, and no helper is asked meanwhile', () => {
+    const core = root()
+    core.meet('a')
+    core.meet('z')
+    core.give({ type: 'disconnected', peerId: 'z' })
+    for (let refusals = 0; refusals < coreLimits.refusals; refusals++) {
+      const waiting = core.pass(dialTimeout)
+      expect(dialled(core.give({ type: 'dialled', peerId: 'z', outcome: 'undecided' }))).toEqual(['z'])
+      expect(sent([...waiting, ...core.pass(dialTimeout)], 'probeRequest')).toEqual([])
+      expect(core.state.registry.get('z')).toBeDefined()
+      core.give({ type: 'dialled', peerId: 'z', outcome: 'refused' })
+    }
+    expect(core.state.registry.get('z')).toBeUndefined()
+  })
+
+  test('is checked at once by two watchers in a large mesh, and by all neighbours if no verdict comes', () => {
+    const names = Array.from({ length: 30 }, (_, index) => `p${index}`)
+    const waits = names.flatMap((self) => {
+      // The oldest roots are the electors.
+      const core = new CoreHarness(record(self, { inc: 2 }))
+      core.start()
+      for (const name of ['e0', 'e1', 'e2', 'e3', 'e4']) core.meet(name)
+      for (const name of [...names, 'z']) if (name !== self) core.meet(name, { inc: 2 })
+      core.give({ type: 'disconnected', peerId: 'z' })
+      const dial = core.state.dials.get('z')
+      return dial === undefined ? [] : [dial.nextAt - core.now]
+    })
+    expect(waits.length).toBeGreaterThan(4)
+    expect(waits.filter((ms) => ms < dialFallback).length).toBeLessThanOrEqual(2)
+    expect(Math.min(...waits)).toBeLessThan(grace)
+    expect(Math.max(...waits)).toBeLessThan(4 * dialFallback)
+  })
+
+  test('between electors is checked at once in a large mesh', () => {
+    const core = new CoreHarness(record('e0'))
+    core.start()
+    const fellows = ['e1', 'e2', 'e3', 'e4']
+    for (const name of fellows) core.meet(name)
+    for (let index = 0; index < 30; index++) core.meet(`p${index}`, { inc: 2 })
+    expect(dialled(fellows.flatMap((peerId) => core.give({ type: 'disconnected', peerId })))).toEqual(fellows)
+  })
+
   test('to a root that others declared dead is verified even by non-neighbours', () => {
     const core = root()
     const names = Array.from({ length: 40 }, (_, index) => `z${index}`)
@@ -394,4 +436,17 @@ test('whoever leaves dials nobody any more', () => {
   expect(dialled(core.give({ type: 'disconnected', peerId: 'z' }))).toEqual([])
   expect(dialled(core.pass(60_000))).toEqual([])
   expect(sent(core.pass(10_000), 'prevote')).toEqual([])
+})
+
+test('a link that is not wanted stays while its other end sends probes, as one of an earlier release does', () => {
+  const core = root()
+  const names = Array.from({ length: 40 }, (_, index) => `z${index}`)
+  for (const name of names) core.meet(name, { inc: 0 })
+  const neighbours = core.state.liveness.rings.neighbours(() => core.state.registry.roots())
+  const [probing = '', quiet = ''] = names.filter((name) => !neighbours.has(name))
+  for (let seq = 0; seq < 20; seq++) {
+    core.hear(probing, { type: 'probe', seq, digest: core.state.registry.digest })
+    core.pass(3 * profiles.loopback.probe.interval)
+  }
+  expect([probing, quiet].map((name) => core.state.links.has(name))).toEqual([true, false])
 })
