@@ -2,12 +2,15 @@
 export interface Adverts {
   /** The hashes of the topics that its tree has published, four bytes each. `true` stands for any topic. */
   readonly publishes: Uint8Array | true
-  /** The topics that it subscribes to and of which a publisher does not answer it, in the same form. */
+  /** The topics that it subscribes to and of which it cannot reach a publisher, in the same form. */
   readonly awaits?: Uint8Array | true | undefined
   /** A digest of the revocations that its machine stores, if there are any. */
   readonly revocations?: Uint8Array | undefined
-  /** `resident` for a root that is preferred as a relay, and `off` for one that neither relays nor is relayed. */
-  readonly relay?: 'resident' | 'off' | undefined
+  /**
+   * `resident` for a root that is preferred as a relay, `off` for one that neither relays nor is relayed, and `on` for
+   * the others. Releases before 0.8.0 leave out `on`.
+   */
+  readonly relay?: 'resident' | 'on' | 'off' | undefined
 }
 
 export const NO_ADVERTS: Adverts = { publishes: new Uint8Array() }

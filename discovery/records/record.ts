@@ -196,7 +196,7 @@ const metaShape = v.pipe(
     publishes: v.lenient(v.matching<Uint8Array | true>('hashes of topics', isPublishes)),
     awaits: v.lenient(v.matching<Uint8Array | true>('hashes of topics', isPublishes)),
     revocations: v.lenient(v.bytes(1, recordLimits.bytes)),
-    relay: v.lenient(v.oneOf('resident', 'off')),
+    relay: v.lenient(v.oneOf('resident', 'on', 'off')),
   }),
 )
 

@@ -5,6 +5,7 @@ import type { Network } from '../../node/network/network.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
 import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { type MeshTimer, startMeshInterval } from '../../node/scopes/mesh-clock.ts'
+import { redialSlowdown } from '../core/swim/lost-roots.ts'
 import { isOtherMember, isSecretRefused } from '../shell/dial-outcome.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import type { AddressBook, KeptRoot } from './address-book.ts'
@@ -34,6 +35,8 @@ export function redialKnownRoots(options: RedialOptions): () => void {
   const closing = new AbortController()
   let next = 0
   const timer = startMeshInterval(discovery.state.profile.lostRetry, () => {
+    // Rounds are skipped at random, so that the roots of a large mesh do not all dial in the same one.
+    if (Math.random() * redialSlowdown(discovery.state) > 1) return
     const { banned } = discovery.state
     const isPresent = presenceIn(discovery)
     const absent = book.roots.filter((root) => !isPresent(root) && !banned.has(root.peerId) && mayReturn(root))

@@ -18,6 +18,7 @@ import { encodeMessage } from '../core/state/messages.ts'
 import { declareQuorum, type PersistedVotes } from '../core/state/quorum.ts'
 import { createCore, type CoreState } from '../core/state/state.ts'
 import { clockAfter } from '../core/state/term-offset.ts'
+import { repeatsDeaths } from '../core/swim/verdict.ts'
 import { isSecretRefused, outcomeOf } from './dial-outcome.ts'
 import {
   type ClaimedWork,
@@ -31,6 +32,7 @@ import { followLiveness, onAbsenceTimeout } from './follow-liveness.ts'
 import { FOREIGN_PEER, isForeignPeer } from './foreign-peer.ts'
 import { Inbox, type Refusals } from './inbox.ts'
 import { isRemote } from './is-remote.ts'
+import { mayRelay } from './may-relay.ts'
 import { MeshGossip } from './mesh-gossip.ts'
 import { GossipNeighbours, Neighbours } from './neighbours.ts'
 import type { OwnMetadata } from './own-metadata.ts'
@@ -130,6 +132,7 @@ class Shell implements Discovery {
           options.mesh,
           from === options.parent?.id ? () => signed : (peerId) => this.state.registry.stored(peerId)?.signed,
         ),
+      isRepeat: (message) => repeatsDeaths(this.state, message),
       onMessage: (from, via, message) => {
         this.#core.feed({ type: 'message', from, via, message })
         this.#gossipNeighbours?.check(from)
@@ -194,6 +197,7 @@ class Shell implements Discovery {
     network.idle.start({
       idleMs: profile.linger,
       keeps: (peerId) => network.liveness.isWatched(peerId) || this.state.registry.get(peerId)?.root === this.root,
+      mayRelay: (peerId) => mayRelay(this.state, peerId),
     })
     network.expiredSecrets.follow((peerId) => this.state.registry.get(peerId) !== undefined)
     this.#gossip?.subscribe()
@@ -468,7 +472,7 @@ class Shell implements Discovery {
     try {
       await this.#neighbours.open(peerId, addrs, within)
     } catch (error) {
-      outcome = outcomeOf(error)
+      outcome = outcomeOf(error, this.#options.network.routes.isCheckingRefusal(peerId))
       this.#log.debug(`dial of ${peerId.slice(-8)} ${outcome}: ${describeError(error)}`)
       if (isSecretRefused(error)) this.report({ type: 'strange', peerId, addrs })
       if (isForeignPeer(error)) this.#warnOfForeignSeed(peerId, addrs)

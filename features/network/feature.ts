@@ -77,8 +77,7 @@ export const routes: Feature<object, RouteSettings> = {
     if (isPrivateMesh(mesh)) return undefined
     return {
       onDiscovery(discovery) {
-        if (parent === undefined && (isRelayOff || isResident))
-          discovery.advertise({ relay: isRelayOff ? 'off' : 'resident' })
+        if (parent === undefined) discovery.advertise({ relay: isRelayOff ? 'off' : isResident ? 'resident' : 'on' })
       },
       attach: ({ network, discovery }) => network.routes.start(routeMapOf(discovery, isRelayOff)),
     }

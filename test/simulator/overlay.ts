@@ -1,4 +1,5 @@
 import type { Facts } from '../../discovery/core/state/messages.ts'
+import { repeatsDeaths } from '../../discovery/core/swim/verdict.ts'
 import { otherEnd } from './actor.ts'
 import type { Link, SimulatedActor } from './actor.ts'
 import type { Network } from './network.ts'
@@ -6,10 +7,10 @@ import { shuffled } from './rng.ts'
 import type { Rng } from './rng.ts'
 import type { VirtualClock } from './virtual-clock.ts'
 
-/** The numbers of gossipsub, as `@libp2p/gossipsub` has them by default. */
-const meshDegree = 6
-const meshLow = 4
-const meshHigh = 12
+/** The numbers of gossipsub, as in `gossip-services.ts`. */
+const meshDegree = 3
+const meshLow = 2
+const meshHigh = 4
 const heartbeat = 3_000
 /** How long a message with the same bytes counts as seen. */
 const seenTtl = 120_000
@@ -53,7 +54,7 @@ export interface OverlayEvents {
 }
 
 /**
- * Gossipsub with what matters here: a publish goes to every subscribed neighbour, who passes it on to its mesh (some six
+ * Gossipsub with what matters here: a publish goes to every subscribed neighbour, who passes it on to its mesh (some three
  * of its neighbours, mended at each heartbeat) unless it has seen the same bytes within two minutes. Left out is its
  * lazy repair by `IHAVE`, so that what a mesh loses stays lost until anti-entropy finds it.
  */
@@ -107,6 +108,7 @@ export class Overlay {
       this.#events.whenAwake(to, () => {
         if (flight.seen.has(to.index)) return
         flight.seen.add(to.index)
+        if (!to.isOlder && repeatsDeaths(to.core, flight.message)) return
         for (const next of to.links.values()) if (next.meshed && next !== link) this.#pass(flight, next, to)
         this.#events.onMessage(to, from, flight.message)
       })

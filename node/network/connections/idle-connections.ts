@@ -10,6 +10,7 @@ import { type MeshTimer, startMeshInterval } from '../../scopes/mesh-clock.ts'
 import { onDemand } from './connection-kinds.ts'
 import type { Dialling } from './dialling.ts'
 import { hasReservation } from './duplicate-connections.ts'
+import { ipOf } from './local-interfaces.ts'
 import { isRelayed, withoutPeer } from './multiaddrs.ts'
 
 /** A stream of this protocol asks the peer whether the connection may close. */
@@ -36,6 +37,8 @@ export interface IdlePolicy {
   readonly maxFactor?: number
   /** Whether a peer stays connected in any case. */
   keeps(peer: string): boolean
+  /** Whether the mesh has many relays that would lead to a peer which cannot be dialled. */
+  mayRelay?(peer: string): boolean
 }
 
 /** The streams of calls, which stay open between calls. */
@@ -211,6 +214,9 @@ export class IdleConnections {
       direction === 'outbound' && addresses?.includes(withoutPeer(remoteAddr)) === true
     if (addresses === undefined || connections.some(isProof)) return true
     if (connections.some((connection) => onDemand.has(connection))) return true
+    // A former neighbour that was never called, and is behind no NAT, is like any root that was never connected.
+    const isListed = ({ remoteAddr }: Connection): boolean => addresses.map(ipOf).includes(ipOf(remoteAddr.toString()))
+    if (use.bytes === 0 && connections.every(isListed) && this.#policy!.mayRelay?.(use.peer) === true) return true
     if (use.isDialling) return false
     use.isDialling = true
     try {

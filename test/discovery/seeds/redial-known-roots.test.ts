@@ -31,7 +31,12 @@ function follow(network: RedialOptions['network'], roots: PeerHint[], present: P
     },
     hint: (peers: PeerHint[]) => hinted.push(...peers),
     report: (event: Observation) => reported.push(event),
-    state: { profile: { ...profiles.lan, lostRetry: ROUND_MS }, registry, banned: new Set(banned) },
+    state: {
+      profile: { ...profiles.lan, lostRetry: ROUND_MS },
+      registry,
+      liveness: { rings: { others: present.length } },
+      banned: new Set(banned),
+    },
   }
   const stop = redialKnownRoots({ network, discovery: discovery as never, book: { roots } })
   return { hinted, reported, lose, [Symbol.dispose]: stop }
@@ -67,7 +72,7 @@ test('a known root with another secret is reported, so that the newest secret is
   expect(redials.hinted).toEqual([])
 })
 
-test('redials take turns, are few unless the root is alone, and skip roots that are present, banned or had no port', () => {
+test('redials take turns, are few unless the root is alone, are fewer in a large mesh, and skip roots that are present, banned or had no port', () => {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   const at = (peerId: string, n: number): PeerHint => ({ peerId, addrs: [`/ip4/192.0.2.${n}/tcp/1/p2p/${peerId}`] })
@@ -82,6 +87,9 @@ test('redials take turns, are few unless the root is alone, and skip roots that 
   const ids = absent.map(({ peerId }) => peerId)
   expect(dialled(2, absent, [])).toEqual(ids)
   expect(dialled(3, [at('live', 100), at('replaced', 100), ...absent], [at('live', 100)])).toEqual(ids.slice(0, 3))
+  const many = Array.from({ length: 128 }, (_, n) => at(`live${n}`, 100 + n))
+  // A quarter of the rounds, give or take seven standard deviations.
+  expect(Math.abs(dialled(1_000, [many[0]!, ...absent], many).length - 250)).toBeLessThan(100)
   vi.useRealTimers()
 })
 

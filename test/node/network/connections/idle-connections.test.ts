@@ -106,6 +106,22 @@ test('a peer stays connected if it cannot be dialled, is of an earlier release, 
   expect(await a.rpc.portal({ ...hidden!.target, addresses: [] }).run(add, 2, 2)).toBe(4)
 })
 
+test.each([
+  { mayRelay: true, isCalled: false, dials: 0 },
+  { mayRelay: true, isCalled: true, dials: 1 },
+  { mayRelay: false, isCalled: false, dials: 1 },
+])('a closing takes $dials test dials if mayRelay is $mayRelay and isCalled $isCalled', async (row) => {
+  await using mesh = await openMesh(2)
+  const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
+  let connections = 0
+  b.network.eachConnection(() => void connections++)
+  await (row.isCalled ? a.portalTo(b).ping() : a.network.reach(b.id, []))
+  for (const { network } of [a, b])
+    network.idle.start({ idleMs: IDLE_MS, keeps: () => false, mayRelay: () => row.mayRelay })
+  await untilClosed(a, b)
+  expect(connections).toBe(1 + row.dials)
+})
+
 test('calls in both directions at any moment of a closing succeed, and run once and in order', async () => {
   await using mesh = await openMesh(2)
   const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
