@@ -11,8 +11,8 @@ import { whyNoNetwork } from '../support/network.ts'
 
 const ROOTS = 39
 const KILLED = 3
-/** A crash needs one new link on each of the six rings, and a few for indirect probes. */
-const MAX_NEW_CONNECTIONS = KILLED * 15
+/** A crash needs one new link on each of the four rings, and a few for indirect probes. */
+const MAX_NEW_CONNECTIONS = KILLED * 10
 
 test.skipIf(whyNoNetwork() ?? whyNoPostgres())(
   'in a large mesh, a crash opens few connections, and a root that half of the others cannot dial stays alive',
