@@ -123,8 +123,6 @@ async function addRoots(mesh: ManyRoots, load: Load, count: number): Promise<voi
   for (let added = 0; added < count; added += 1) {
     const root = await mesh.add()
     await load.addSubscriber(root)
-    // The seed, the publisher and the service's hosts serve all others, which a hundredth of a core cannot.
-    root.lowerPriority()
     await untilCalm()
   }
 }

@@ -1,8 +1,8 @@
 // A mesh of real roots from the installed package, each in a network namespace with files of its own.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { constants, getPriority, setPriority, tmpdir } from 'node:os'
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ProfileName } from '../../../discovery/records/profile.ts'
@@ -63,12 +63,6 @@ export class Root {
     this.#child.kill('SIGSTOP')
     await delay(ms)
     this.#child.kill('SIGCONT')
-  }
-
-  /** Gives this root about a tenth of another's share of a saturated machine. On Linux, each thread has its own priority. */
-  lowerPriority(): void {
-    const nice = Math.min(getPriority() + 10, constants.priority.PRIORITY_LOW)
-    for (const thread of readdirSync(`/proc/${this.#child.pid}/task`)) setPriority(Number(thread), nice)
   }
 
   async ready(): Promise<void> {
