@@ -19,6 +19,7 @@ export const ROOT_MEASURES: readonly Measure[] = [
     row('over', '  over their start', '×', { atMost: 0.25 }),
     row('seed', "an idle seed's connections", '', { atMost: 40 }),
     row('cpu', 'CPU of a root with calls and messages', '%'),
+    row('knownS', 'ten crashes among them, until all know', 's', { atMost: 10 }),
     row('calls', 'calls to the service and to entities', ''),
     row('failures', '  that failed', '', NONE),
     row('lost', 'lost messages', '', NONE),

@@ -76,12 +76,12 @@ async function manyRoots(): Promise<Reading> {
   // The first calls dial.
   await delay(WORK_MS)
   const cpu = await cpuOfEach(mesh, WORK_MS)
-  await load.killTenAndSeed()
+  const knownS = await load.killTenAndSeed()
   await delay(WORK_MS)
   const { calls, failures, lost, wronglyRemoved } = await load.stop()
   const faults = { failures: failures.length, lost, removed: wronglyRemoved.length }
   const ran = Object.values(faults).every((count) => count === 0) ? MANY : 0
-  return { startS, seed, subscribeS, over: subscribeS / startS, cpu, calls, ...faults, ran }
+  return { startS, seed, subscribeS, over: subscribeS / startS, cpu, knownS, calls, ...faults, ran }
 }
 
 /** The largest mesh has lighter work, since even at rest it takes much of two cores. */

@@ -74,13 +74,11 @@ export class Load {
     await mapConcurrently(callers, CALLERS_AT_ONCE, async (root) => await root.ask('callService'))
   }
 
-  /** Kills the ten youngest roots at once, and then the seed. Resolves when all others have noticed. */
-  async killTenAndSeed(): Promise<void> {
-    const mesh = this.#mesh
-    for (const doomed of [mesh.roots.slice(-10), mesh.roots.slice(0, 1)]) {
-      await mesh.kill(doomed)
-      await mesh.untilAgreed()
-    }
+  /** Kills the ten youngest roots at once, and then the seed. Returns the seconds until all others knew of the ten. */
+  async killTenAndSeed(): Promise<number> {
+    const seconds = await this.#killUntilKnown(this.#mesh.roots.slice(-10))
+    await this.#killUntilKnown(this.#mesh.roots.slice(0, 1))
+    return seconds
   }
 
   async stop(): Promise<Outcome> {
@@ -97,6 +95,12 @@ export class Load {
       lost: works.reduce((sum, { received }, index) => sum + Math.abs(due[index]! - received), 0),
       wronglyRemoved: await mesh.wronglyRemoved(),
     }
+  }
+
+  async #killUntilKnown(doomed: readonly Root[]): Promise<number> {
+    const killedAt = await this.#mesh.kill(doomed)
+    await this.#mesh.untilAgreed()
+    return (performance.now() - killedAt) / 1_000
   }
 
   async #publish(): Promise<void> {

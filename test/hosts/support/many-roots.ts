@@ -22,6 +22,14 @@ const COMMAND = `${PACKAGE}/dist/cli/index.js`
 
 type Answer = { readonly id: number; readonly value?: unknown; readonly error?: string }
 
+/** Puts the program of a {@link Root} into a project that has greenroom. */
+export function writeRootProgram(project: string): void {
+  for (const name of ['root', 'shop']) {
+    const fixture = new URL(`../fixtures/many-roots/${name}.ts`, import.meta.url)
+    writeFileSync(join(project, `${name}.js`), fixtureScript(fixture))
+  }
+}
+
 /** One of the roots. */
 export class Root {
   readonly name: string
@@ -52,6 +60,10 @@ export class Root {
     this.exited = once(this.#child, 'exit').then(() => {
       for (const { reject } of this.#waiting.values()) reject(new Error(`${this.name} has ended: ${this.stderr}`))
     })
+  }
+
+  get pid(): number {
+    return this.#child.pid!
   }
 
   kill(): void {
@@ -119,8 +131,7 @@ export class ManyRoots implements AsyncDisposable {
       rmSync(join(project, PACKAGE), { recursive: true })
       symlinkSync(build, join(project, PACKAGE))
     }
-    writeFileSync(join(project, 'root.js'), fixtureScript(new URL('../fixtures/many-roots/root.ts', import.meta.url)))
-    writeFileSync(join(project, 'shop.js'), fixtureScript(new URL('../fixtures/many-roots/shop.ts', import.meta.url)))
+    writeRootProgram(project)
     writeFileSync(join(home, 'secret'), 'ab'.repeat(32), { mode: 0o600 })
     const network = stack.use(makeNetwork(hosts))
     const database = stack.use(await startPostgres({ address: ROUTER, namespace: network.router, fsync: false }))
@@ -202,12 +213,14 @@ export class ManyRoots implements AsyncDisposable {
     return await execute(command, rest, this.#project, { env })
   }
 
-  /** Kills these roots at once. */
-  async kill(doomed: readonly Root[]): Promise<void> {
+  /** Kills these roots at once, and returns the `performance.now()` of that moment. */
+  async kill(doomed: readonly Root[]): Promise<number> {
     await this.#noteRemovals()
     this.roots = this.roots.filter((root) => !doomed.includes(root))
+    const killedAt = performance.now()
     for (const root of doomed) root.kill()
     await Promise.all(doomed.map(({ exited }) => exited))
+    return killedAt
   }
 
   /** The roots that any root has removed from its registry while they lived, each with the cause and its log. */

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ownStartTime, isRunning } from '../../../node/system/platform.ts'
 import { deadline } from '../../support/headroom.ts'
@@ -295,7 +295,15 @@ function gatewayOf(number: number): string {
 }
 
 function trafficIn([program = '', ...args]: readonly string[]): Traffic {
-  const text = run(program, [...args, 'cat', '/proc/net/dev', '/proc/net/snmp'])
+  return parseTraffic(run(program, [...args, 'cat', '/proc/net/dev', '/proc/net/snmp']))
+}
+
+/** The counters of the host on which a process runs. Unlike {@link Host.traffic}, it starts no program. */
+export function trafficOf(pid: number): Traffic {
+  return parseTraffic(['dev', 'snmp'].map((file) => readFileSync(`/proc/${pid}/net/${file}`, 'utf8')).join(''))
+}
+
+function parseTraffic(text: string): Traffic {
   const device = /^\s*eth0:\s*(.*)$/m.exec(text)?.[1]?.trim().split(/\s+/).map(Number) ?? []
   const [names = [], values = []] = [...text.matchAll(/^Tcp: (.*)$/gm)].map(([, line = '']) => line.split(' '))
   const tcp = (name: string): number => Number(values[names.indexOf(name)])

@@ -13,6 +13,10 @@ export interface RootCommands {
   untilRoots(names: readonly string[]): void
   /** The roots that have ever left its registry, each with the time and the cause of its first removal. */
   removed(): [name: string, cause: string][]
+  /** Changes its record, which sends one gossip message. */
+  setTag(tag: string): void
+  /** The gossip messages of discovery that it has written itself, and those that it has got from others. */
+  gossip(): { readonly sent: number; readonly received: number }
   subscribe(topic: string): void
   publish(topic: string): void
   /** Waits until it has received this many messages in all, or was told of their loss. */
