@@ -1,0 +1,44 @@
+// Long: it waits for old links to close, and for all that follows each death.
+import { expect, test } from 'vitest'
+import { deadline } from '../support/headroom.ts'
+import { type Cost, costOf } from './support/counted/cost.ts'
+import { crash, losePower, settleMs, slowPublisher } from './support/counted/events.ts'
+import { openRoots } from './support/counted/roots.ts'
+import { whyNoNetwork } from './support/network.ts'
+
+/** The most that each event may cause, summed over all roots. */
+const BOUNDS = {
+  start: { dials: 220, handshakes: 220, gossip: 30 },
+  powerLoss: { dials: 130, handshakes: 20, gossip: 12 },
+  crash: { dials: 220, handshakes: 20, gossip: 6 },
+  fiveCrashes: { dials: 600, handshakes: 40, gossip: 25 },
+  slowPublisher: { dials: 4, handshakes: 4, gossip: 15 },
+}
+
+/** Up to 13 roots are all linked to each other. */
+const ROOTS = 20
+const ROOTS_WITH_PUBLISHER = 8
+const options = { timeout: deadline(5 * 60_000) }
+const whyNot = whyNoNetwork()
+
+function expectWithinBounds(event: keyof typeof BOUNDS, cost: Cost): void {
+  for (const count of ['dials', 'handshakes', 'gossip'] as const)
+    expect.soft(cost[count], `${count} for ${event}`).toBeLessThanOrEqual(BOUNDS[event][count])
+}
+
+test.skipIf(whyNot)('joins and deaths cause few dials, handshakes and gossip messages', options, async () => {
+  await using stack = new AsyncDisposableStack()
+  const mesh = await openRoots(stack, ROOTS, 'lan')
+  expectWithinBounds('start', await costOf(mesh, () => mesh.add(ROOTS), settleMs('lan')))
+  expectWithinBounds('powerLoss', await losePower(mesh))
+  expectWithinBounds('crash', await crash(mesh, 1))
+  expectWithinBounds('fiveCrashes', await crash(mesh, 5))
+  expect(await mesh.wronglyRemoved()).toEqual([])
+})
+
+test.skipIf(whyNot)('a slow publisher makes no subscriber gossip', options, async () => {
+  await using stack = new AsyncDisposableStack()
+  const mesh = await openRoots(stack, ROOTS_WITH_PUBLISHER, 'wan')
+  await mesh.add(ROOTS_WITH_PUBLISHER)
+  expectWithinBounds('slowPublisher', await slowPublisher(mesh))
+})
