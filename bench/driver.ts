@@ -70,7 +70,7 @@ export type Command =
   | { readonly type: 'pages'; readonly what: 'edits' | 'idle' | 'change' | 'many' | 'stuck'; readonly windowMs: number }
   | { readonly type: 'deploy'; readonly windowMs: number; readonly logsRequests: boolean }
   | { readonly type: 'start' }
-  | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
+  | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single' | 'delay'; readonly windowMs: number }
   | { readonly type: 'roots'; readonly what: 'idle' | 'pairs' | 'many' | 'most' }
   | { readonly type: 'profile'; readonly command: Command; readonly caller: string; readonly callee: string }
 

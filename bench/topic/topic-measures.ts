@@ -1,15 +1,19 @@
+import type { Command } from '../driver.ts'
 import type { Measure, RowPlan, Target } from '../runner/measure.ts'
 import { whyNoNats } from './nats.ts'
+
+type What = Extract<Command, { type: 'topic' }>['what']
 
 const LEVEL: readonly Target[] = [{ of: 'value', atLeast: 1 }]
 
 export const TOPIC_MEASURES: readonly Measure[] = [
-  measure('records', 'small records', LEVEL),
-  measure('bytes', '1 KiB', LEVEL),
-  measure('single', 'one at a time', []),
+  measure('records', 'small records', 'msgs/s', LEVEL),
+  measure('bytes', '1 KiB', 'msgs/s', LEVEL),
+  measure('single', 'one at a time', 'msgs/s', []),
+  measure('delay', 'one-way delay', 'ms', []),
 ]
 
-function measure(what: 'records' | 'bytes' | 'single', label: string, targets: readonly Target[]): Measure {
+function measure(what: What, label: string, figureUnit: string, targets: readonly Target[]): Measure {
   const id = `topic-${what}`
   const row = (metric: string, name: string, unit: string): RowPlan => ({
     id: `${id}-${metric}`,
@@ -25,8 +29,8 @@ function measure(what: 'records' | 'bytes' | 'single', label: string, targets: r
     whyNot: whyNoNats,
     command: (windowMs) => ({ type: 'topic', what, windowMs }),
     rows: [
-      row('ours', `topic with 4 subscribers, ${label}`, 'msgs/s'),
-      row('nats', `  NATS over TLS, ${label}`, 'msgs/s'),
+      row('ours', `topic with 4 subscribers, ${label}`, figureUnit),
+      row('nats', `  NATS over TLS, ${label}`, figureUnit),
       { ...row('ratio', `    the topic over that (${label})`, '×'), targets },
     ],
   }

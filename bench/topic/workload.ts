@@ -13,6 +13,11 @@ export function price(left: number): Price {
   return { symbol: 'TEA', cents: 250 + (left % 100), at: 1_700_000_000_000 + left, left }
 }
 
+/** Milliseconds on a clock that all processes of a machine share. */
+export function sharedNow(): number {
+  return Number(process.hrtime.bigint()) / 1e6
+}
+
 /** 1 KiB that starts with the number of messages that follow. */
 export function kilobyte(left: number): Buffer {
   const bytes = Buffer.allocUnsafe(1_024).fill(7)
