@@ -4,6 +4,19 @@ import { once } from 'node:events'
 import { type Release, releasedFixture } from '../../test/support/released.ts'
 
 const TURNS = process.env['GREENROOM_BENCH_BRIEF'] === undefined ? 61 : 1
+/** Two processes of one build can differ by more than 3% for their whole life. */
+const PAIRS = 7
+
+/** Runs {@link compareBuilds} with several new pairs, and prints the median, the least and the most for each load. */
+export async function printComparison(...args: Parameters<typeof compareBuilds>): Promise<void> {
+  const [, , loads] = args
+  const pairs = await Array.fromAsync({ length: PAIRS }, async () => await compareBuilds(...args))
+  for (const load of loads) {
+    const ratios = pairs.map((pair) => pair[load]!).toSorted((a, b) => a - b)
+    const [least, median, most] = [0, (PAIRS - 1) / 2, PAIRS - 1].map((at) => ratios[at]!.toFixed(3))
+    console.log(`${load.padEnd(14)}${median} (${least} to ${most})`)
+  }
+}
 
 /**
  * Returns for each load this build's speed over that of the release.
