@@ -12,6 +12,7 @@ export function routeMapOf(discovery: Discovery, isOff: boolean): RouteMap {
     name: showActor(self),
     isOff,
     isOverloaded: () => isShortOfTime(discovery.state, discovery.now()),
+    isSuspect: (peer) => discovery.state.liveness.suspicions.has(peer),
     planner: () => (root === self.id ? undefined : root),
     mayBeRemote: (peer) =>
       registry.get(peer)?.root !== root && registry.roots().some(({ addrs }) => addrs.some(isExternalAddress)),

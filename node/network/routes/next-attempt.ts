@@ -17,6 +17,8 @@ export interface Situation {
   readonly isCall: boolean
   readonly mayBeRemote: boolean
   readonly isOverloaded: boolean
+  /** Whether the mesh suspects that the peer has died. */
+  readonly isSuspect: boolean
 }
 
 /** `dial` only waits for the dial, `fail` repeats the last search's failure, and a width searches for a relay. */
@@ -26,7 +28,8 @@ export type Attempt = 'dial' | 'fail' | SearchWidth
  * Dozens of roots look for one that has died, and each would otherwise dial eight relays. Their failure ends in a verdict,
  * so one relay is too few even in an overload: the same firewall may block it. Discovery repeats its other dials.
  */
-export function nextAttempt(history: History, { now, isCall, mayBeRemote, isOverloaded }: Situation): Attempt {
+export function nextAttempt(history: History, situation: Situation): Attempt {
+  const { now, isCall, mayBeRemote, isOverloaded, isSuspect } = situation
   const { lastRoute, failure } = history
   // The relay that has just gone may have been the only root with an address for other machines.
   if (lastRoute?.kind === 'local' || (lastRoute?.kind !== 'indirect' && !mayBeRemote)) return 'dial'
@@ -38,7 +41,8 @@ export function nextAttempt(history: History, { now, isCall, mayBeRemote, isOver
   if (mayHaveDied) return 'connected'
   if (isCall) return 'any'
   if (isOverloaded) return 'one'
-  return failure === undefined ? 'connected' : 'any'
+  // A wide search costs handshakes. A suspect that lives will refute, and is sought widely after that.
+  return failure === undefined || isSuspect ? 'connected' : 'any'
 }
 
 /** A refused dial says something about a peer only if a dial, by either side, has connected the two before. */

@@ -47,6 +47,8 @@ export interface RouteMap {
   readonly isOff: boolean
   /** Whether this root or its mesh lacks CPU time. */
   isOverloaded?(): boolean
+  /** Whether the mesh suspects that a root has died. */
+  isSuspect?(peer: string): boolean
   /** The root that plans this process's routes: a child's root, or an observer's gate. A root has none. */
   planner(): string | undefined
   /** Whether a peer may be on another machine. */

@@ -162,7 +162,8 @@ export class Routes implements RelayHistory {
 
   #nextAttempt({ map }: RouteParts, peer: string, isCall: boolean): Attempt {
     const [mayBeRemote, isOverloaded] = [map.mayBeRemote(peer), map.isOverloaded?.() === true]
-    return nextAttempt(this.#peers.of(peer), { now: performance.now(), isCall, mayBeRemote, isOverloaded })
+    const isSuspect = map.isSuspect?.(peer) === true
+    return nextAttempt(this.#peers.of(peer), { now: performance.now(), isCall, mayBeRemote, isOverloaded, isSuspect })
   }
 
   async #joinSearch(route: RouteParts, peer: string, width: SearchWidth): Promise<Found> {

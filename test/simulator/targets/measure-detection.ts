@@ -72,6 +72,7 @@ export function sick({ simulation }: Bench, kind: 'loss' | 'flapping'): Measured
     for (const { id } of victims) if (core.registry.get(id) !== undefined) kept++
   }
   simulation.network.mend(sickness)
+  simulation.spreadNews()
   const removed = 1 - kept / (healthy.length * Math.max(1, victims.length))
   return {
     text: `${(100 * removed).toFixed(0)} % of the views without the ${victims.length} faulty, ${wrong} without a healthy one`,

@@ -26,6 +26,8 @@ test.each<[string, Partial<History>, Partial<Situation>, Attempt]>([
   ["discovery's first dial", {}, {}, 'connected'],
   ["discovery's later dial", failed(2_000), {}, 'any'],
   ["discovery's dial in an overload", failed(2_000), { isOverloaded: true }, 'one'],
+  ["discovery's later dial of a suspect", failed(2_000), { isSuspect: true }, 'connected'],
+  ['a call to a suspect', failed(2_000), { ...CALL, isSuspect: true }, 'any'],
   ['a peer that may have died', closed('dialled', 100), CALL, 'connected'],
   ['such a peer in an overload', closed('dialled', 100), { isOverloaded: true }, 'connected'],
   ['a peer that has long been away', closed('dialled', 31_000), CALL, 'any'],
@@ -34,7 +36,7 @@ test.each<[string, Partial<History>, Partial<Situation>, Attempt]>([
   ['a redial of a peer that may have died', { ...closed('dialled', 5_000), ...failed(4_000, true) }, {}, 'fail'],
   ['a later redial of it', { ...closed('dialled', 7_000), ...failed(6_000, true) }, {}, 'connected'],
 ])('the next attempt for %s', (_, known, situation, attempt) => {
-  const usual = { now: NOW, isCall: false, mayBeRemote: true, isOverloaded: false }
+  const usual = { now: NOW, isCall: false, mayBeRemote: true, isOverloaded: false, isSuspect: false }
   expect(nextAttempt(history(known), { ...usual, ...situation })).toBe(attempt)
 })
 
