@@ -117,6 +117,7 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
     network.routes.start({
       name: `this command (${name})`,
       isOff: false,
+      isObserver: true,
       planner: () => connection.gate.id,
       mayBeRemote: (peer) => peer !== connection.gate.id,
       whenKnown: async (peer) => {

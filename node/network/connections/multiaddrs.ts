@@ -11,6 +11,11 @@ export function relayedBy(relay: string): string {
   return `${relay}${CIRCUIT}`
 }
 
+/** An address at a relay that needs no port. It works only for a dialler that is connected to that relay. */
+export function circuitOf(relayId: string): string {
+  return relayedBy(`/p2p/${relayId}`)
+}
+
 /** Whether an address is usable from other hosts: not unix, loopback, link-local or in-memory. */
 export function isExternalAddress(address: string): boolean {
   return !/^\/(unix\/|ip4\/127\.|ip6\/::1\/|ip4\/169\.254\.|ip6\/fe80:|memory\/)/.test(address)

@@ -83,11 +83,10 @@ export function relayTransport(secrets: MeshSecrets): (components: Components) =
       return await dialBy(address, options)
     }
     const dialListed = withHandoff(dialRelay, components.transportManager, secrets)
-    const dial: Transport['dial'] = async (address, options) =>
-      await ((options as Pick<TransportDialOptions, 'onDemand'>).onDemand === true ? dialBy : dialListed)(
-        address,
-        options,
-      )
+    const dial: Transport['dial'] = async (address, options) => {
+      const { onDemand: isAgreed = false } = options as Pick<TransportDialOptions, 'onDemand'>
+      return await (isAgreed || address.toString().startsWith('/p2p/') ? dialBy : dialListed)(address, options)
+    }
     // The stock filters know neither WebSocket paths nor nanomsg.
     transport.listenFilter = (all) => all.filter((address) => isRelayed(address.toString()))
     transport.dialFilter = transport.listenFilter

@@ -7,7 +7,7 @@ import { onDemand } from '../connections/connection-kinds.ts'
 import { firstToAnswer } from '../connections/dial-race.ts'
 import { DIAL_TIMEOUT_MS, type Dialling, type Libp2pComponents } from '../connections/dialling.ts'
 import { isExternalAddress } from '../connections/multiaddrs.ts'
-import { type Answer, ask } from './requests.ts'
+import { type Answer, ask, type Request } from './requests.ts'
 import type { RelayHistory, RouteMap } from './route-map.ts'
 
 /** The parts of an actor that routing works with. */
@@ -21,15 +21,17 @@ export interface RouteParts {
   readonly history: RelayHistory
 }
 
-/**
- * Returns or opens a connection that may carry a relayed one. It dials the peer, and soon also asks the peer to dial.
- *
- * @param messengers the roots that may pass that request on
- */
+interface Ways extends Pick<Request, 'circuit'> {
+  readonly addresses?: readonly string[]
+  /** The roots that may ask the peer to dial. */
+  readonly messengers?: readonly string[]
+}
+
+/** Returns or opens a connection that may carry a relayed one. It dials the peer, and soon also asks the peer to dial. */
 export async function openCarrier(
   route: RouteParts,
   peer: string,
-  { addresses = [], messengers = [] }: { addresses?: readonly string[]; messengers?: readonly string[] },
+  { addresses = [], messengers = [], circuit = false }: Ways,
   signal: AbortSignal,
 ): Promise<Connection> {
   const { node, dialling, history } = route
@@ -37,8 +39,9 @@ export async function openCarrier(
   if (open !== undefined) return open
   const dial = async (): Promise<Connection> => await dialling.dialAnew(peer, addresses)
   const others = messengers.filter((root) => root !== peer && root !== node.peerId.toString())
-  const reversals = (isDialable(route) ? others : []).map(
-    (root) => async (own: AbortSignal) => await reverse(route, await openCarrier(route, root, {}, own), peer, own),
+  const reversals = (circuit || isDialable(route) ? others : []).map(
+    (root) => async (own: AbortSignal) =>
+      await reverse(route, await openCarrier(route, root, {}, own), { peer, circuit }, own),
   )
   // A peer behind a firewall may connect by itself, long before the dial's timeout.
   const isCarrier = (connection: Connection): boolean => !onDemand.has(connection)
@@ -77,11 +80,14 @@ export function isDialable({ node, parts }: RouteParts): boolean {
 export async function reverse(
   route: RouteParts,
   root: Connection,
-  peer: string,
+  { peer, circuit }: Omit<Request, 'verb'>,
   signal: AbortSignal,
 ): Promise<Connection> {
+  if (circuit === true) await route.parts.loadRelay?.()
   return await untilConnected(route.node, peer, signal, async (own) => {
-    const { status } = await ask(root, { verb: 'reverse', peer }, own, () => route.dialling.noteAccepted(peer, own))
+    const { status } = await ask(root, { verb: 'reverse', peer, circuit }, own, () =>
+      route.dialling.noteAccepted(peer, own),
+    )
     if (status !== 'ok') throw new NotDialled(status)
     // The dialler's handshake ends first.
     await withLoopTimeout(DIAL_TIMEOUT_MS, (limit) => once(limit, 'abort'), { signal: own })

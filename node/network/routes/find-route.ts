@@ -44,6 +44,8 @@ class RouteSearch {
   #plan: RoutePlan | undefined
   /** Why there is no plan, although the peer may be alive. */
   #unplanned: string | undefined
+  /** Whether a relay that this observer cannot dial is asked to dial it through its gate. */
+  #circuit = false
 
   constructor(route: RouteParts, peer: string, width: SearchWidth) {
     this.#route = route
@@ -57,12 +59,22 @@ class RouteSearch {
     if (plan === undefined || plan.isOff || this.#route.map.isOff) throw new Error('no relay may be used')
     const self = this.#route.node.peerId.toString()
     const relays = plan.relays.filter(({ id }) => id !== self)
-    const ways = relays.map((relay) => async (own: AbortSignal) => await this.#through(relay, own))
+    const through = (relay: Stop) => async (own: AbortSignal) => await this.#through(relay, own)
+    const ways = relays.map(through)
     // If the peer can dial this actor, no relay is needed.
     if (relays[0] !== undefined && isDialable(this.#route))
-      ways.unshift(async (own) => await reverse(this.#route, await this.#connectTo(relays[0]!, own), this.#peer, own))
+      ways.unshift(
+        async (own) => await reverse(this.#route, await this.#connectTo(relays[0]!, own), { peer: this.#peer }, own),
+      )
     const wanted = AbortSignal.any([signal, this.#gone.signal])
-    return await firstWay(ways, wanted)
+    const { isObserver = false, planner } = this.#route.map
+    // A circuit through the gate adds a hop, so it waits while the gate alone may lead to the peer.
+    this.#circuit = isObserver && !relays.some(({ id }) => id === planner())
+    return await firstWay(ways, wanted).catch(async (error: unknown) => {
+      if (!isObserver || this.#circuit) throw error
+      this.#circuit = true
+      return await firstWay(relays.filter((relay) => this.#refusals.get(relay) === 'unreachable').map(through), wanted)
+    })
   }
 
   failure(): Failure | undefined {
@@ -91,7 +103,12 @@ class RouteSearch {
 
   async #connectTo({ id, addresses }: Stop, signal: AbortSignal): Promise<Connection> {
     const planner = this.#route.map.planner()
-    return await openCarrier(this.#route, id, { addresses, messengers: planner ? [planner] : [] }, signal)
+    return await openCarrier(
+      this.#route,
+      id,
+      { addresses, messengers: planner ? [planner] : [], circuit: this.#circuit },
+      signal,
+    )
   }
 
   async #through(relay: Stop, signal: AbortSignal): Promise<Connection> {

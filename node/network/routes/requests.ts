@@ -24,6 +24,8 @@ type Verb = (typeof VERBS)[number]
 export interface Request {
   readonly verb: Verb
   readonly peer: string
+  /** With `reverse` and `dial`: the asker has no address, so it is dialled through the root that passes this on. */
+  readonly circuit?: boolean | undefined
 }
 
 export interface Answer {
@@ -33,7 +35,11 @@ export interface Answer {
 }
 
 const stop = v.object({ id: v.string, name: v.string, addresses: v.list(v.string) })
-const requestShape: v.Shape<Request> = v.object({ verb: v.oneOf(...VERBS), peer: v.utf8(1, 128) })
+const requestShape: v.Shape<Request> = v.object({
+  verb: v.oneOf(...VERBS),
+  peer: v.utf8(1, 128),
+  circuit: v.optional(v.boolean),
+})
 const answerShape = v.object({
   status: v.string,
   plan: v.optional(v.object({ name: v.string, root: v.string, isOff: v.boolean, relays: v.list(stop) })),

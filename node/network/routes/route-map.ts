@@ -45,12 +45,14 @@ export interface RouteMap {
   readonly name: string
   /** Whether this actor neither relays nor is relayed. */
   readonly isOff: boolean
+  /** Whether this process has neither a record nor an address. */
+  readonly isObserver?: boolean
   /** Whether this root or its mesh lacks CPU time. */
   isOverloaded?(): boolean
   /** Whether the mesh suspects that a root has died. */
   isSuspect?(peer: string): boolean
   /** The root that plans this process's routes: a child's root, or an observer's gate. A root has none. */
-  planner(): string | undefined
+  planner(this: void): string | undefined
   /** Whether a peer may be on another machine. */
   mayBeRemote(peer: string): boolean
   /** Waits briefly for an unknown peer's record, because a portal can arrive before it. */

@@ -3,7 +3,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { LoopTimer, withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { onAbort } from '../../scopes/on-abort.ts'
 import { ATTEMPT_DELAY_MS } from '../connections/dial-race.ts'
-import { isRelayed, relaysIn } from '../connections/multiaddrs.ts'
+import { circuitOf, isRelayed, relaysIn } from '../connections/multiaddrs.ts'
 import { answers } from '../connections/unresponsive-connections.ts'
 import { countCircuits, MAX_RELAYED_CONNECTIONS } from '../nat/relay-limits.ts'
 import { NotDialled, openCarrier, type RouteParts } from './carriers.ts'
@@ -48,17 +48,18 @@ interface Context {
   readonly onBusy: () => void
 }
 
-async function handle(route: RouteParts, { verb, peer }: Request, context: Context): Promise<Answer> {
+async function handle(route: RouteParts, request: Request, context: Context): Promise<Answer> {
+  const { verb, peer } = request
   const { map, history } = route
   if (verb === 'plan') return { status: 'ok', plan: await map.plan?.(peer, history) }
   if (verb === 'accept') return await accept(route, context.asker, peer)
-  if (verb === 'dial') return await dial(route, peer)
+  if (verb === 'dial') return await dial(route, request, context.asker)
   if (map.isOff || map.planner() !== undefined) return { status: 'off' }
   await map.whenKnown(peer)
   const isWaiting = (): boolean => route.dialling.isAccepted(peer) || history.carrierTo(peer) !== undefined
   const timer = new LoopTimer(ATTEMPT_DELAY_MS, context.onBusy, () => !isWaiting())
   try {
-    return await (verb === 'relay' ? relay(route, peer, context) : passOnReversal(route, peer, context))
+    return await (verb === 'relay' ? relay(route, peer, context) : passOnReversal(route, request, context))
   } finally {
     timer.stop()
   }
@@ -72,16 +73,21 @@ async function accept(route: RouteParts, relayId: string, caller: string): Promi
 }
 
 /** It dials even if it has a connection to the peer, because the peer has found that one dead. */
-async function dial({ map, dialling }: RouteParts, peer: string): Promise<Answer> {
+async function dial({ map, dialling }: RouteParts, { peer, circuit = false }: Request, root: string): Promise<Answer> {
   if (map.isOff) return { status: 'peer-off' }
-  await map.whenKnown(peer)
-  const dialled = await dialling.dialAnew(peer, []).catch(toNothing)
+  if (!circuit) await map.whenKnown(peer)
+  const dialled = await dialling.dialAnew(peer, circuit ? [circuitOf(root)] : []).catch(toNothing)
   return { status: dialled === undefined ? 'no-route' : 'ok' }
 }
 
-async function passOnReversal(route: RouteParts, peer: string, { asker, signal }: Context): Promise<Answer> {
+async function passOnReversal(
+  route: RouteParts,
+  { peer, circuit }: Request,
+  { asker, signal }: Context,
+): Promise<Answer> {
+  if (circuit === true) await route.parts.relayForAll()
   const request = async (): Promise<Answer> =>
-    await ask(await openCarrier(route, peer, {}, signal), { verb: 'dial', peer: asker }, signal)
+    await ask(await openCarrier(route, peer, {}, signal), { verb: 'dial', peer: asker, circuit }, signal)
   return (await request().catch(toNothing)) ?? { status: 'no-route' }
 }
 
