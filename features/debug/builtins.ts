@@ -4,7 +4,7 @@ import type { DebugRequest, HoldOrder, HoldReport, HoldRound } from './protocol.
 
 /**
  * Admits the caller, or the peer `terminal`, to the actor's [debug agent](#debugging). `request` is
- * `{ purpose, as?, proof?, terminal?, terminalAddresses?, meetAt? }`. Returns the agent's `{ name, id, addresses }`.
+ * `{ purpose, as?, proof?, terminal?, terminalAddresses?, meetAt? }`. Returns the agent's `{ name, id, addresses, meetAt? }`.
  */
 export const DEBUG = defineBuiltin({
   name: 'debug',

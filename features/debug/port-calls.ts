@@ -54,7 +54,7 @@ export class PortCalls<Remote extends Record<keyof Remote, AnyFunction>> {
       try {
         this.#port.postMessage({ id, value: await local[message.name]!(...message.args) })
       } catch (error) {
-        this.#port.postMessage({ id, error: describeError(error) })
+        this.#port.postMessage({ id, error: error instanceof GreenroomError ? error.message : describeError(error) })
       }
       return
     }

@@ -37,6 +37,12 @@ export interface DebugRequest {
   readonly meetAt?: readonly Target[] | undefined
 }
 
+/** An agent's address. */
+export interface AgentTarget extends Target {
+  /** The relays to which it connects for its viewer. Agents of 0.7.0 and older connect to none, and leave this out. */
+  readonly meetAt?: readonly Target[]
+}
+
 /** A position in the user's source, after source maps. Lines count from 1. */
 export interface Frame {
   readonly name: string
@@ -156,7 +162,7 @@ export interface AgentCalls {
   admit(viewer: string, grants: ViewerGrants | undefined, meetAt: readonly Target[]): Promise<Target>
   setGrants(viewer: string, grants: ViewerGrants | undefined): void
   /** Attaches the program's terminal, which runs in this agent, to an agent. The default is this one. */
-  showInTerminal(agent?: Target): Promise<Target>
+  showInTerminal(agent?: AgentTarget): Promise<Target>
   /** Passes the memory of {@link TERMINAL_FLAGS}. */
   shareTerminal(flags: Int32Array): void
   locate(stack: RawStack): Frame[]

@@ -6,7 +6,7 @@ import { startDebugNode } from '../../../features/debug/debug-node.ts'
 import { AGENT_START_MS } from '../../../features/debug/limits.ts'
 import type { DebugRequest, Purpose } from '../../../features/debug/protocol.ts'
 import { proveSameUser } from '../../../features/debug/same-user.ts'
-import { AgentClient, unwrapped } from '../../../features/debug/viewer/agent-client.ts'
+import { AgentClient, unwrapped, withUpgradeAdvice } from '../../../features/debug/viewer/agent-client.ts'
 import type { Target } from '../../../rpc/caller/target.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { DEBUG, DEBUG_CHILD } from '../../../features/debug/builtins.ts'
@@ -28,7 +28,10 @@ export async function withAgent<T>(
 ): Promise<T> {
   const target = await failAfter(AGENT_START_MS, async () => await requestAgent(meshView, member, purpose))
   await using agent = new AgentClient(meshView.observer.portal({ ...member, ...target }))
-  if (purpose === 'stuck' || purpose === 'profile' || (await agent.call('mayPause'))) return await body(agent)
+  const mayPause = await agent.call('mayPause').catch((error: unknown) => {
+    throw withUpgradeAdvice(target, error)
+  })
+  if (mayPause || purpose === 'stuck' || purpose === 'profile') return await body(agent)
   // A root relays for its own agent, which ends with a pause. So the agent dials this machine instead.
   const { ledger, rendezvous } = await openMesh(meshView.mesh)
   await rendezvous.close()

@@ -1,16 +1,21 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { parentPort } from 'node:worker_threads'
+import { pollUntil } from '../../../node/async/poll-until.ts'
 import { GreenroomError } from '../../../node/errors/errors.ts'
+import { DIAL_TIMEOUT_MS } from '../../../node/network/connections/dialling.ts'
 import {
+  circuitOf,
   isExternalAddress,
   isRelayed,
   relayedBy,
   relayIn,
+  relayPeerOf,
   withPeer,
 } from '../../../node/network/connections/multiaddrs.ts'
+import { ask } from '../../../node/network/routes/requests.ts'
 import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
 import { currentSignal } from '../../../node/scopes/cancel-scope.ts'
-import { sleep } from '../../../node/scopes/timeouts.ts'
+import { failAfter, sleep } from '../../../node/scopes/timeouts.ts'
 import { type AnyFunction, expose } from '../../../rpc/functions/exposed.ts'
 import type { Target } from '../../../rpc/caller/target.ts'
 import type { Client } from '../../../rpc/open-client.ts'
@@ -22,8 +27,10 @@ import {
   type AgentCalls,
   type AgentConfig,
   type AgentService,
+  type AgentTarget,
   TERMINAL_FLAGS,
 } from '../protocol.ts'
+import { withUpgradeAdvice } from '../viewer/agent-client.ts'
 import type { ProgramTerminal } from '../viewer/program-terminal.ts'
 import { captureHeap, captureProfile, captureStack } from './captures.ts'
 import { InspectorSession } from './inspector-session.ts'
@@ -78,18 +85,33 @@ class Agent {
    * Connects to the viewer or its relays, and returns the agent's address, also at those relays. An agent has no record,
    * so nobody could plan a route to it.
    */
-  async #meet(peers: readonly Target[]): Promise<Target> {
+  async #meet(meetAt: readonly Target[]): Promise<AgentTarget> {
     const { network } = this.#node
     const addressesAt = async ({ id, addresses }: Target): Promise<string[]> => {
       await network.acceptRelayed()
-      await network.connect(id, addresses)
+      await network.connect(id, addresses).catch(async () => await this.#beDialledBy(id))
       const ports = addresses.filter((address) => isExternalAddress(address) && !isRelayed(address))
-      return ports.map((address) => relayedBy(withPeer(address, id)))
+      return [circuitOf(id), ...ports.map((address) => relayedBy(withPeer(address, id)))]
     }
-    // The viewer may not need a connection that fails. If it does, its dial fails.
-    const relayed = await Promise.all(peers.map(async (peer) => await addressesAt(peer).catch(() => [])))
     const self = this.#node.target()
-    return { ...self, addresses: [...self.addresses, ...relayed.flat()] }
+    const others = meetAt.filter(({ id }) => id !== self.id)
+    // The viewer may not need a connection that fails. If it does, its dial fails.
+    const relayed = await Promise.all(others.map(async (peer) => await addressesAt(peer).catch(() => [])))
+    return { ...self, addresses: [...self.addresses, ...relayed.flat()], meetAt }
+  }
+
+  /** Has a relay without a port dial this agent, through the root at which the agent listens. */
+  async #beDialledBy(peer: string): Promise<void> {
+    const { network } = this.#node
+    const { relay } = this.#context.config
+    if (relay === undefined) throw new Error('no root relays for this agent')
+    const root = await network.reach(relayPeerOf(relayedBy(relay))!, [relay])
+    await failAfter(DIAL_TIMEOUT_MS, async () => {
+      const { status } = await ask(root, { verb: 'reverse', peer, circuit: true }, currentSignal())
+      if (status !== 'ok') throw new Error(`the relay has not dialled this agent: ${status}`)
+      // The dialler's handshake ends first.
+      await pollUntil(() => network.isConnected(peer))
+    })
   }
 
   #callsOfActor(renewSecrets: () => Promise<void>): AgentCalls {
@@ -107,7 +129,11 @@ class Agent {
         if (agent === undefined) this.#viewers.admit(self.id)
         await renewSecrets()
         this.#terminal ??= new (await import('../viewer/program-terminal.ts')).ProgramTerminal()
-        await this.#terminal.attach(this.#node.rpc.portal(agent ?? self))
+        const target = agent ?? { ...self, meetAt: [] }
+        await this.#meet(target.meetAt ?? [])
+        await this.#terminal.attach(this.#node.rpc.portal(target)).catch((error: unknown) => {
+          throw withUpgradeAdvice(target, error)
+        })
         return self
       },
       shareTerminal: (flags) => {

@@ -71,6 +71,11 @@ export function forgetConnections(
   ])
 }
 
+/** Makes a router refuse all new TCP connections. Open ones go on. */
+export function refuseDials(router: readonly string[]): Disposable {
+  return filterForwarded(router, ['tcp flags syn reject with tcp reset'])
+}
+
 /** Makes a router answer the next packet of each of a host's open TCP connections with a reset. */
 export function resetConnections(router: readonly string[], host: Host): Disposable {
   return filterForwarded(router, rulesForOpen(host, 'reject with tcp reset'))

@@ -1,4 +1,3 @@
-// Hosts that reach each other only through a hub, which is 80 ms from each.
 import type { MeshOptions } from '../../../../index.ts'
 import { GREENROOM, Session } from '../../../features/debug/support/session.ts'
 import { ROOT_IS_UP } from '../../../support/lines.ts'
@@ -13,14 +12,13 @@ export const STEP_MS = 45_000
 export const CLIENT = 'test/hosts/relayed/fixtures/client.ts'
 
 /** The machines `hub` and `laptop`, and others by name, in mesh `star`. Disposal ends their processes. */
-export class Star implements Disposable {
+export class NamedMachines implements Disposable {
   readonly machines: Machines
   readonly #names: readonly string[]
 
   constructor(...others: string[]) {
     this.#names = ['hub', 'laptop', ...others]
     this.machines = startMachines(this.#names.length)
-    if (!isRelayedRun()) relayAllRoutes(this.machines.network.router)
   }
 
   host(name: string): Host {
@@ -95,5 +93,13 @@ export class Star implements Disposable {
 
   #env(): Record<string, string> {
     return { GREENROOM_MESH: 'star', GREENROOM_STORE: `sqlite:${this.machines.directory}/store.db` }
+  }
+}
+
+/** Machines that reach each other only through the hub, which is 80 ms from each. */
+export class Star extends NamedMachines {
+  constructor(...others: string[]) {
+    super(...others)
+    if (!isRelayedRun()) relayAllRoutes(this.machines.network.router)
   }
 }
