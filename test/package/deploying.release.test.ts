@@ -6,6 +6,7 @@ import type { DeploymentRow } from '../../deploy/status/deployment-rows.ts'
 import { whyNoNetwork } from '../hosts/support/network.ts'
 import { fixtureSource } from '../support/fixture-source.ts'
 import { INSTALL_MS, newProject } from '../support/installed.ts'
+import { pollSlowly } from '../support/poll-slowly.ts'
 import { useScaledWaits } from '../support/scaled-waits.ts'
 import { CodeHosts, STEP_MS } from './support/code-hosts.ts'
 import { newWorkspace, writeFiles } from './support/workspace.ts'
@@ -60,7 +61,9 @@ describe.skipIf(reason !== undefined)(
       expect(await deploy(hosts, 1, 'alpha', 'beta')).toMatchObject({ code: 0 })
 
       hosts.machines.network.killProcesses(hosts.host('beta'))
-      await hosts.untilDeployments(/beta.*away/)
+      // Until then, `deployments` fails because a member does not answer.
+      const isDropped = async (): Promise<boolean> => !(await hosts.greenroom('members')).includes('beta')
+      await pollSlowly('the mesh has given beta up', isDropped, STEP_MS)
       expect(await states()).toBe('alpha running, beta away')
       expect(await deploy(hosts, 3, 'alpha')).toMatchObject({ code: 0 })
       await hosts.up('beta')
