@@ -14,6 +14,8 @@ const TEST_MS = deadline(180_000)
 /**
  * The first program opens the mesh; those on other hosts come by an invitation to it. A host that is lost has its cable pulled:
  * nothing comes back from it, and what runs on it goes on.
+ *
+ * Under TEST_RELAYED=1 the first host is the only relay, so the examples that lose it fail. `relayed/` plays those.
  */
 function stageOn(machines: Machines): Stage {
   let invitation: string | undefined
