@@ -49,12 +49,11 @@ export function chooseRelays(choice: Choice): { roots: ActorRecord[]; isPartial:
   return { roots: [...new Set([...ends, ...asked])], isPartial }
 }
 
-/** Whether the target has a port, and others dial this root. Any root can then usually connect the two. */
+/** Whether both ends have a port, and so has a root that is connected to this one. That can usually connect the two. */
 function areBothOpen({ discovery, history, target }: Choice, others: readonly ActorRecord[]): boolean {
-  const record = discovery.state.registry.get(target)
-  const hasDialled = (root: ActorRecord): boolean =>
-    hasPort(root) && history.carrierTo(root.peerId)?.direction === 'inbound'
-  return record !== undefined && hasPort(record) && others.some(hasDialled)
+  const ends = [discovery.self.id, target].map((id) => discovery.state.registry.get(id))
+  const isOpenRelay = (root: ActorRecord): boolean => hasPort(root) && history.carrierTo(root.peerId) !== undefined
+  return ends.every((end) => end !== undefined && hasPort(end)) && others.some(isOpenRelay)
 }
 
 function mostLikelyConnected(choice: Choice, candidates: readonly ActorRecord[]): ActorRecord[] {

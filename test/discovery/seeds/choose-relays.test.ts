@@ -22,7 +22,7 @@ function choose(
   }
   const history = {
     carrierTo: (peer: string) =>
-      peer in roundTrips ? { direction: 'inbound', muxer: { getRTT: () => roundTrips[peer] } } : undefined,
+      peer in roundTrips ? { direction: 'outbound', muxer: { getRTT: () => roundTrips[peer] } } : undefined,
     relayTo: () => undefined,
     recent: new Set(recent),
   }
