@@ -88,7 +88,7 @@ async function rootsAt(seed: Seed): Promise<Seed[]> {
 
 /** Every release serves its snapshot to members. The connection stays open for the join. */
 async function askSeed({ network, rpc }: ServingActor, { peerId, addrs }: Seed): Promise<ProfileName | undefined> {
-  const id = peerId ?? (await network.dialAddress(addrs[0]!, currentSignal()))
+  const id = peerId ?? (await network.dialAhead(addrs[0]!, currentSignal()))
   const { profile } = await ask(rpc.portal({ name: 'a root', id, addresses: addrs }), LOOK, { limit: 0 })
   return isProfileName(profile) ? profile : undefined
 }

@@ -82,6 +82,8 @@ export interface CallingNetwork
   acceptRelayed(): Promise<void>
   /** Dials an address without knowing which member is there, and returns its peer id. */
   dialAddress(address: string, signal: AbortSignal): Promise<string>
+  /** Like `dialAddress`, whose next call takes this connection. Later ones dial: a load balancer may choose anew. */
+  dialAhead(address: string, signal: AbortSignal): Promise<string>
   isConnected(peer: string): boolean
   /** The connections that are open, the oldest first. */
   connections(): OpenConnection[]
@@ -306,6 +308,9 @@ function wrap(
     renewal,
   )
   forgetGonePeers(node)
+  const dial = async (address: string, signal: AbortSignal): Promise<Connection> =>
+    await outsideScopes(async () => await node.dial(multiaddr(address), { signal }))
+  const dialledAhead = new Map<string, Connection>()
   return {
     peerId: node.peerId.toString(),
     addresses: () => announcedAddresses(node, parts.addressManager),
@@ -334,7 +339,13 @@ function wrap(
         streams: streams.length,
       })),
     dialAddress: async (address, signal) => {
-      const connection = await outsideScopes(async () => await node.dial(multiaddr(address), { signal }))
+      const ahead = dialledAhead.get(address)
+      dialledAhead.delete(address)
+      return (ahead?.status === 'open' ? ahead : await dial(address, signal)).remotePeer.toString()
+    },
+    dialAhead: async (address, signal) => {
+      const connection = await dial(address, signal)
+      dialledAhead.set(address, connection)
       return connection.remotePeer.toString()
     },
     isConnected: (peer) => node.getConnections(peerIdFromString(peer)).length > 0,
