@@ -33,7 +33,14 @@ export function openGateway({ listen, announce }: GatewayConfig, meshFiles: Mesh
 
     const floods: Floods = new EventEmitter()
     const node = await startNode(
-      { identity, secret: new MeshSecrets(key), announce, hasOwnLimit: true, skipsMuxerPings: true },
+      {
+        identity,
+        secret: new MeshSecrets(key),
+        announce,
+        hasOwnLimit: true,
+        servesGuests: true,
+        skipsMuxerPings: true,
+      },
       listen,
       new BlockedPeers(),
       floods,

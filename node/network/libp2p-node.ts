@@ -25,7 +25,8 @@ import { dropLateFrames } from './libp2p-internals/late-frames.ts'
 import { guardOpens } from './libp2p-internals/open-guard.ts'
 import { localInterfaces } from './connections/local-interfaces.ts'
 import { isOfThisMachine, isRelayed, relayedBy } from './connections/multiaddrs.ts'
-import { secretNoise } from './security/secret-noise.ts'
+import { NOISE_PROTOCOL, secretNoise } from './security/secret-noise.ts'
+import { allowOpeningAhead, assumeEncrypter, checkAnswer } from './libp2p-internals/select-ahead.ts'
 import { libp2pLogger } from './libp2p-logger.ts'
 import type { GossipSub } from '@libp2p/gossipsub'
 import type { GossipPeers } from './connections/gossip-peers.ts'
@@ -72,6 +73,8 @@ interface NodeOptions extends NetworkOptions {
    * one, in quadratic time: with 4,000 open, that takes over 20 ms.
    */
   readonly hasOwnLimit?: boolean
+  /** Keeps libp2p's 10 s for a new stream's negotiation, because guests are not trusted to finish it. */
+  readonly servesGuests?: boolean
   /** For a node with only direct connections, which the monitor pings. yamux then only measures the first round trip. */
   readonly skipsMuxerPings?: boolean
 }
@@ -116,11 +119,12 @@ export async function startNode(
     ...(options.metrics === undefined ? {} : { metrics: options.metrics }),
     addresses: { listen: at, announce: [...(options.announce ?? [])] },
     transports: [...(options.transport === undefined ? await directTransports(listen) : [options.transport]), relay],
+    connectionProtector: assumeEncrypter(NOISE_PROTOCOL),
     connectionEncrypters: [
-      encrypter,
+      checkAnswer(encrypter),
       ...(options.joinEndpoint === undefined ? [] : [joinEncrypter(options.joinEndpoint)]),
     ],
-    streamMuxers: [guardOpens(dropLateFrames(fast ? fastMuxer(muxer) : muxer), onFlood)],
+    streamMuxers: [allowOpeningAhead(guardOpens(dropLateFrames(fast ? fastMuxer(muxer) : muxer), onFlood))],
     connectionManager: {
       maxConnections: MAX_CONNECTIONS,
       allow: options.hasOwnLimit === true ? ALL_NETWORKS : [],
@@ -128,6 +132,8 @@ export async function startNode(
       maxIncomingPendingConnections: MAX_INBOUND_HANDSHAKES,
       dialTimeout: DIAL_TIMEOUT_MS,
       inboundUpgradeTimeout: MAX_HANDSHAKE_MS,
+      // A stream that was opened ahead cannot be opened again, so its answer waits for a caller that does not read.
+      ...(options.servesGuests !== true && { inboundStreamProtocolNegotiationTimeout: DAY_MS }),
       maxDialQueueLength: MAX_CONNECTIONS,
       reconnectRetries: 0,
     },

@@ -79,6 +79,7 @@ export class ServedLane {
   #grants: unknown
   /** The highest id of a call that has arrived. */
   #lastId = 0
+  #hasAnsweredKinship = false
   #unlink: (() => void) | undefined
   /** Whether the peer has called more than the built-ins that run no user code. */
   hasUserCalls = false
@@ -278,12 +279,18 @@ export class ServedLane {
     }
   }
 
-  /** Answers a valid same-tree proof with this actor's own. */
+  /**
+   * Answers a valid same-tree proof with this actor's own. A member answers any first proof, to say that it waits for
+   * the caller to read the acceptance of a stream. A gateway does not wait.
+   */
   #authenticate(proof: unknown): void {
     const peerAuth = this.#peerAuth
     if (peerAuth.sameTree) return
     peerAuth.verify(proof)
-    if (peerAuth.sameTree) this.#frames.sendSoon([KINSHIP_BACK, 0, peerAuth.proof])
+    const waits = this.#dispatcher.guests === undefined
+    if (peerAuth.sameTree) this.#frames.sendSoon([KINSHIP_BACK, 0, peerAuth.proof, waits])
+    else if (waits && !this.#hasAnsweredKinship) this.#frames.sendSoon([KINSHIP_BACK, 0, null, waits])
+    this.#hasAnsweredKinship = true
   }
 
   #begin(id: number, functionId: string, timeoutMs: number, kind: CallKind, trace: unknown): Task {

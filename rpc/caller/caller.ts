@@ -301,7 +301,7 @@ export class Caller {
       if (pending !== undefined) await this.#untilUp(target, scope, pending)
       const { name, id, addresses } = target
       try {
-        return await work({ name, id, addresses })
+        return await work({ name, id, addresses, isSupervised: true })
       } catch (error) {
         if (!(error instanceof ActorDied) || error.mayHaveRun) throw error
         if (!(await untilCancelled(scope, restart.hasEnded(id)))) throw error
@@ -338,11 +338,14 @@ export class Caller {
     if (target.id === this.self.id) return this.#loopback(protocol)
     const preopened = protocol === LANE_PROTOCOL ? await this.#preopened.take(target.id) : undefined
     if (preopened !== undefined) return preopened
+    const mayGoAhead = protocol === STREAM_PROTOCOL && target.isSupervised !== true
     for (let attempt = 1; ; attempt++) {
       let connection: Connection | undefined
       try {
         connection = await this.#network.reach(target.id, target.addresses, scope?.signal)
-        const stream = await openStream(connection, protocol, () => this.#network.liveness.isAlive(target.id), scope)
+        const isAlive = (): boolean => this.#network.liveness.isAlive(target.id)
+        const isAhead = mayGoAhead && this.lanes.get(target.id)?.opensAheadOn === connection
+        const stream = await openStream(connection, protocol, isAlive, scope, isAhead)
         return libp2pWire(stream, {
           ...this.#owners.of(target.id, connection),
           lostRelay: this.#relayCheck(connection),

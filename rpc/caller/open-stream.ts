@@ -1,6 +1,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { LimitExceeded } from '../../node/errors/errors.ts'
+import { openAhead } from '../../node/network/libp2p-internals/select-ahead.ts'
 import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { MAX_CALLS_WAITING } from './call-queue.ts'
 import { MAX_STREAMS_OPENING } from './lane.ts'
@@ -17,12 +18,15 @@ const negotiations = new WeakMap<Connection, Semaphore>()
  *
  * A cancelled opening keeps its slot until the peer answers. Otherwise calls that time out would pile up streams at a
  * busy peer, which would take them for a flood when it reads again.
+ *
+ * @param isAhead returns the stream before the peer has accepted it
  */
 export async function openStream(
   connection: Connection,
   protocol: string,
   isAlive: () => boolean,
   scope: CancelScope | undefined,
+  isAhead = false,
 ): Promise<Stream> {
   if (scope === undefined) return await negotiate(connection, protocol, isAlive)
   scope.throwIfCancelled()
@@ -30,10 +34,12 @@ export async function openStream(
   negotiations.set(connection, slots)
   const turn = slots.acquire(scope)
   if (turn !== undefined) await turn
-  const opening = negotiate(connection, protocol, isAlive)
+  const ahead = isAhead ? openAhead(connection, protocol) : undefined
+  const opening = ahead?.stream ?? negotiate(connection, protocol, isAlive)
+  const seen: Promise<unknown> = ahead?.seen ?? opening
   // A stream names its call at the end of the turn. A quick peer would see too many nameless streams before that.
   const release = (): void => void setImmediate(() => slots.release())
-  opening.then(release, release)
+  seen.then(release, release)
   try {
     return await untilCancelled(scope, opening)
   } catch (error) {

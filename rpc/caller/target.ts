@@ -5,6 +5,8 @@ export interface Target extends ActorRef {
   readonly addresses: readonly string[]
   /** Set if a supervisor in this process restarts the actor. */
   readonly restartState?: RestartState
+  /** Set for one incarnation of such an actor. Its streams wait to be accepted, so that they can go to the next. */
+  readonly isSupervised?: boolean
 }
 
 /** Lets calls wait for an actor's restart. The target's id and addresses follow the latest incarnation. */

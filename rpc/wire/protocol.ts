@@ -116,7 +116,7 @@ export type LaneReply =
       readonly refused: boolean
     }
   | { readonly type: typeof STOPPING; readonly id: 0; readonly lastId: number; readonly unstarted: readonly unknown[] }
-  | { readonly type: typeof KINSHIP_BACK; readonly id: number; readonly proof: unknown }
+  | { readonly type: typeof KINSHIP_BACK; readonly id: number; readonly proof: unknown; readonly waits: boolean }
   | { readonly type: typeof REFUSAL; readonly id: number; readonly why: string }
 
 export type StreamFrame =
@@ -173,7 +173,7 @@ export function parseReply(frame: unknown): LaneReply {
     return { type: STOPPING, id, lastId: a, unstarted: b }
   if (type === FAILURE)
     return { type, id, failure: a as EncodedFailure, source: isCount(b) ? b : undefined, refused: c === true }
-  if (type === KINSHIP_BACK) return { type, id, proof: a }
+  if (type === KINSHIP_BACK) return { type, id, proof: a, waits: b === true }
   if (type === REFUSAL) return { type, id, why: readText(a) }
   throw new ProtocolError(`lane replies of type ${showType(type)} are unknown to this version`)
 }

@@ -48,6 +48,8 @@ export interface Wire {
   readonly traffic?: PeerTraffic | undefined
   /** The flow control of the wire's connection. Connections that cannot leave the machine have none. */
   readonly link?: FlowLink | undefined
+  /** Only lanes and call streams over libp2p have it. */
+  readonly connection?: Connection | undefined
   /** Whether the connection is a unix socket or named pipe. */
   readonly isLocal?: boolean | undefined
   /** Resolves to the connection's relay if that no longer answers. Only relayed connections have it. */
@@ -59,7 +61,10 @@ export interface Wire {
 }
 
 /** The counters and callbacks that a wire reports to. */
-export type WireOwner = Pick<Wire, 'blame' | 'stats' | 'traffic' | 'link' | 'isLocal' | 'lostRelay' | 'isPeerAlive'>
+export type WireOwner = Pick<
+  Wire,
+  'blame' | 'stats' | 'traffic' | 'link' | 'connection' | 'isLocal' | 'lostRelay' | 'isPeerAlive'
+>
 
 /**
  * Wraps a libp2p stream as a wire.
@@ -219,6 +224,7 @@ export class WireOwners {
       stats: this.#stats,
       traffic: this.#trafficOf(peer),
       link: connection && this.#linkOf(connection),
+      connection,
       isLocal: connection && isUnixSocket(String(connection.remoteAddr)),
       isPeerAlive: () => this.#isAlive(peer),
     }

@@ -122,6 +122,20 @@ describe('the portal of a restarted actor', () => {
     )
   })
 
+  test('sends a stream to the next process if it was opened before a death was known', async () => {
+    await openNursery(
+      async (nursery) => {
+        const portal = await nursery.startActor('phoenix', { modules })
+        const { pid, id } = await portal.run(identity)
+        process.kill(pid, 'SIGKILL')
+        for await (const _ of portal.run(tick)) break
+        expect(portal.id).not.toBe(id)
+        nursery.cancel()
+      },
+      { ...swift, strategy: 'one-for-one' },
+    )
+  })
+
   test('lets a call wait for the restart, bounded by the scope of the call', async () => {
     await openNursery(
       async (nursery) => {

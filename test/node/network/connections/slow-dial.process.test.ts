@@ -14,7 +14,8 @@ test(
   async () => {
     await using pair = await startPair()
     const { lower, higher } = pair
-    using link = await startSlowLink({ roundTripMs: 3_500 }, () => ({ host: '127.0.0.1', port: portOf(higher) }))
+    // The handshake takes one round trip.
+    using link = await startSlowLink({ roundTripMs: 7_000 }, () => ({ host: '127.0.0.1', port: portOf(higher) }))
     const addresses = [`/ip4/127.0.0.1/tcp/${link.port}`]
     const start = performance.now()
     const connection = await lower.connect(higher.peerId, addresses, AbortSignal.timeout(WITHIN_MS), WITHIN_MS)
