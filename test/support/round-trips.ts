@@ -119,7 +119,9 @@ async function startSteppedLink(target: number, settle: () => Promise<void>): Pr
     const start = steps
     const state = { hasEnded: false }
     isCounting = true
-    const end = (): void => void (state.hasEnded = true)
+    const end = (): void => {
+      state.hasEnded = true
+    }
     const working = work()
     working.then(end, end)
     for (await untilQuiet(); !state.hasEnded; await untilQuiet()) step()
