@@ -230,7 +230,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a closed connection is a reason to dial, never a verdict',
     file: 'swim/links.ts',
-    find: 'addDial(turn, peerId, record.addrs, record.inc, now + headStart).urgent = true',
+    find: 'addDial(turn, peerId, record.addrs, record.inc, now + redialDelay(turn, peerId)).urgent = true',
     replace: 'onRefused(turn, { ...addDial(turn, peerId, record.addrs, record.inc, now), refusals: Infinity })',
     seed: 0,
   },
@@ -350,7 +350,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'if (lag < timeout / 2) return',
     replace: 'if (lag < Infinity) return',
     scenario: sleptOverIt,
-    seed: 0,
+    seed: 1,
   },
   {
     rule: 'the addresses of the dead are kept, and dialled now and then',
@@ -414,7 +414,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'party === undefined || message.round <= party.round',
     replace: 'party === undefined',
     plan: { mode: 'liveness', faults: ['weather'] },
-    seed: 98,
+    seed: 302,
   },
   {
     rule: 'a leaving arbiter hands over who holds what',

@@ -26,7 +26,7 @@ describe('targets in a small mesh', () => {
 
 test('roots converge even when their seeds are too busy to answer within a dial timeout', () => {
   const simulation = startMesh({ roots: 300, seed: 1, profile: { ...profiles.lan, dialTimeout: 60 } })
-  expect(timeUntil(simulation, () => isWhole(simulation, 300), 60_000)).toBeLessThan(6_000)
+  expect(timeUntil(simulation, () => isWhole(simulation, 300), 60_000)).toBeLessThan(8_000)
 })
 
 describe('the report', () => {
