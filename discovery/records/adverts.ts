@@ -2,7 +2,7 @@
 export interface Adverts {
   /** The hashes of the topics that its tree has published, four bytes each. `true` stands for any topic. */
   readonly publishes: Uint8Array | true
-  /** The topics that it subscribes to and of which it cannot reach a publisher, in the same form. */
+  /** The topics that it subscribes to and of which a publisher neither answers it nor is busy, in the same form. */
   readonly awaits?: Uint8Array | true | undefined
   /** A digest of the revocations that its machine stores, if there are any. */
   readonly revocations?: Uint8Array | undefined

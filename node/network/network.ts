@@ -61,7 +61,7 @@ interface OpenConnection {
 }
 
 const OF_HANDLERS = ['handle', 'expect'] as const
-const OF_DIALLING = ['connect', 'reach', 'follow', 'hasRoute', 'dialAgain', 'dialAnew'] as const
+const OF_DIALLING = ['connect', 'reach', 'follow', 'hasRoute', 'isBusy', 'dialAgain', 'dialAnew'] as const
 
 /** A libp2p node that calls and is called. */
 export interface CallingNetwork

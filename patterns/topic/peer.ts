@@ -48,6 +48,11 @@ export class Peer {
     return this.#scope.cancelled
   }
 
+  /** Whether it is reached, and only too busy to answer. Never rejects. */
+  async isBusy(withinMs: number): Promise<boolean> {
+    return await this.#runtime.network.isBusy(this.id, withinMs)
+  }
+
   async ask<B extends ValueBuiltin>(builtin: B, ...args: ArgumentsOf<B>): Promise<ResultOf<B>> {
     this.#onAsk?.(this.id)
     // The dial looks up the latest addresses.

@@ -22,8 +22,12 @@ import { hashesOf, listsTopic, mayPublish } from './topic-hashes.ts'
 export const TOPIC_ANNOUNCE_MS = 5_000
 /** Milliseconds in which a subscriber may reach a new publisher, before that one dials the subscriber. */
 const SUBSCRIBER_HEAD_START_MS = 2_000
-/** After this part of `TOPIC_ANNOUNCE_MS`, a subscriber without a route advertises `awaits`. Gossip has the rest to bring it to the publisher. */
-const AWAITS_AFTER_MS = 3_000
+/**
+ * After these two parts of `TOPIC_ANNOUNCE_MS`, the subscriber advertises `awaits`, unless the second has shown that the
+ * publisher is only busy. Gossip has the rest to bring it to the publisher.
+ */
+const AWAITS_AFTER_MS = 2_000
+const BUSY_CHECK_MS = 1_000
 /** Milliseconds for which changes of the advert `awaits` are collected. */
 const AWAITS_BATCH_MS = 50
 
@@ -39,7 +43,7 @@ interface Root {
   isSilent: boolean
   /** Whether a wait for it has lasted `AWAITS_AFTER_MS` or failed, since its last answer. */
   isLate?: boolean
-  /** Whether its topics are listed in `awaits`, because it is late and has no route. */
+  /** Whether its topics are listed in `awaits`, because it is late and not merely busy. */
   isAwaited?: boolean
 }
 
@@ -204,7 +208,7 @@ export class RootDirectory {
     })
     const settled = Promise.allSettled(confirmations)
     await waitAtMost(AWAITS_AFTER_MS, settled)
-    for (const root of waiting) this.#advertiseWait(root)
+    for (const root of waiting) void this.#advertiseWait(root)
     await waitAtMost(TOPIC_ANNOUNCE_MS - AWAITS_AFTER_MS, settled)
     for (const root of waiting) {
       const { peer } = root.announcer
@@ -217,10 +221,11 @@ export class RootDirectory {
     }
   }
 
-  /** A publisher with a route is only busy. A new record from each of its subscribers would slow the whole mesh. */
-  #advertiseWait(root: Root): void {
+  /** A busy publisher needs no advert. A new record from each of its subscribers would slow the whole mesh. */
+  async #advertiseWait(root: Root): Promise<void> {
     root.isLate = true
-    if (this.#discovery.hasRoute(root.announcer.peer.id)) return
+    const isBusy = root.isAwaited !== true && (await root.announcer.peer.isBusy(BUSY_CHECK_MS))
+    if (isBusy || !root.isLate) return
     root.isAwaited = true
     this.#updateAwaits()
   }
@@ -259,7 +264,7 @@ export class RootDirectory {
       if (lacksTopics(error)) return null
       if (!peer.isMember || isStopping(error)) peer.close()
       // The route may have gone meanwhile.
-      else if (root.isLate === true) this.#advertiseWait(root)
+      else if (root.isLate === true) void this.#advertiseWait(root)
       throw error
     })
     if (root.isAwaited === true) this.#updateAwaits()

@@ -12,7 +12,8 @@ const BOUNDS = {
   powerLoss: { dials: 130, handshakes: 20, gossip: 12 },
   crash: { dials: 220, handshakes: 20, gossip: 6 },
   fiveCrashes: { dials: 600, handshakes: 40, gossip: 25 },
-  slowPublisher: { dials: 4, handshakes: 4, gossip: 15 },
+  // Each subscriber tests with one dial whether the publisher is only busy.
+  slowPublisher: { dials: 7, handshakes: 7, gossip: 1 },
 }
 
 /** Up to 13 roots are all linked to each other. */

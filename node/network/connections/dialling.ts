@@ -172,6 +172,20 @@ export class Dialling {
     return (this.peers.find(peer)?.accepted ?? 0) > 0
   }
 
+  /**
+   * Whether a silent peer is only busy: its system accepts a connection, which the peer does not answer either. An open
+   * connection proves nothing, because its packets may be lost.
+   */
+  async isBusy(peer: string, withinMs: number): Promise<boolean> {
+    const open = this.#open(peer)
+    if (open === undefined || this.isAccepted(peer)) return this.isAccepted(peer)
+    const stalled = new Set<Multiaddr>()
+    return await this.#dialAgain(open, withinMs, { stalled }).then(
+      () => false,
+      () => stalled.size > 0,
+    )
+  }
+
   /** Counts a connection as accepted until a signal aborts, because the peer's system or a relay has accepted it. */
   noteAccepted(peer: string, until: AbortSignal): void {
     const record = this.peers.of(peer)
@@ -299,16 +313,17 @@ export class Dialling {
    * a busy peer, which would take them for a flood.
    */
   async dialAgain(connection: Connection, ms = DIAL_TIMEOUT_MS, signal?: AbortSignal): Promise<void> {
+    await this.#dialAgain(connection, ms, { ...(signal && { signal }) })
+  }
+
+  async #dialAgain(connection: Connection, ms: number, options: RaceOptions): Promise<void> {
     const peer = connection.remotePeer.toString()
     const known = [...(this.#book(peer) ?? []), ...(this.#dialledWith.get(connection) ?? [])]
     if (known.length === 0 && connection.direction === 'outbound') known.push(connection.remoteAddr.toString())
     const all = this.#filter(peer, [...new Set(known)])
     const isLocal = isUnix(connection.remoteAddr.toString())
     const addresses = isLocal ? all.filter(isUnix) : dialableFromHere(all)
-    const dialled = await this.#race(peer, addresses, Math.min(ms, MAX_HANDSHAKE_MS), {
-      directOnly: true,
-      ...(signal && { signal }),
-    })
+    const dialled = await this.#race(peer, addresses, Math.min(ms, MAX_HANDSHAKE_MS), { ...options, directOnly: true })
     this.#dialledWith.set(dialled, this.#dialledWith.get(connection) ?? [])
   }
 

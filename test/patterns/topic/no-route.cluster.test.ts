@@ -107,7 +107,7 @@ test.skipIf(hasNoNetwork).for([
 )
 
 test.skipIf(hasNoNetwork)(
-  'a flush fails once a subscriber has lost the connection on which it had announced itself in vain (needs root)',
+  'a flush fails if a subscriber announces itself on a connection that drops packets (needs root)',
   { timeout },
   async ({ skip }) => {
     using machines = meshHosts(3, skip)
@@ -121,9 +121,7 @@ test.skipIf(hasNoNetwork)(
     expect(await hub.ask('tally')).toEqual(complete(1))
     using _cut = block(network.router, hosts[1]!, [hosts[2]!], 'drop')
     await reader.ask('listen', 'prices', 1)
-    await expect
-      .poll(async () => await writer.ask('flush'), { timeout: deadline(60_000) })
-      .toMatch(routeFrom('writer', 'reader'))
+    expect(await writer.ask('flush')).toMatch(routeFrom('writer', 'reader'))
   },
 )
 
