@@ -8,15 +8,15 @@ import { whyNoNetwork } from './support/network.ts'
 
 /** The most that each event may cause, summed over all roots. */
 const BOUNDS = {
-  start: { dials: 220, handshakes: 220, gossip: 30 },
-  powerLoss: { dials: 130, handshakes: 20, gossip: 12 },
-  crash: { dials: 220, handshakes: 20, gossip: 6 },
-  fiveCrashes: { dials: 600, handshakes: 40, gossip: 25 },
+  start: { dials: 145, handshakes: 145, gossip: 30 },
+  powerLoss: { dials: 130, handshakes: 12, gossip: 12 },
+  crash: { dials: 110, handshakes: 12, gossip: 6 },
+  fiveCrashes: { dials: 280, handshakes: 40, gossip: 25 },
   // Each subscriber tests with one dial whether the publisher is only busy.
   slowPublisher: { dials: 7, handshakes: 7, gossip: 1 },
 }
 
-/** Up to 13 roots are all linked to each other. */
+/** Up to 13 roots use all rings, and all neighbours check a crash. */
 const ROOTS = 20
 const ROOTS_WITH_PUBLISHER = 8
 const options = { timeout: deadline(5 * 60_000) }
