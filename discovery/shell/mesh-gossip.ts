@@ -1,6 +1,7 @@
 import type { GossipSub, GossipSubEvents } from '@libp2p/gossipsub'
 import { describeError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { setGossipDegrees } from '../../node/network/libp2p-internals/gossip-degrees.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { HeapMeter } from '../../rpc/codec/heap-budget.ts'
 import { encodeMessage, type Message } from '../core/state/messages.ts'
@@ -56,6 +57,11 @@ export class MeshGossip {
     })
     this.#gossip.addEventListener('subscription-change', this.#onSubscription)
     this.#gossip.subscribe(this.#topic)
+  }
+
+  /** Sets whether all of this root's gossip, also that of topics, goes to few neighbours. */
+  setSparse(isSparse: boolean): void {
+    setGossipDegrees(this.#gossip, isSparse ? 'sparse' : 'dense')
   }
 
   publish(message: Message): void {

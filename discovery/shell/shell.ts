@@ -12,6 +12,7 @@ import { type InitialSync, readInitialSync, encodeInitialSync } from './initial-
 import { askProfile } from './ask-profile.ts'
 import { EventHandlers } from './event-handlers.ts'
 import { CoreLoop, type OutwardEffect } from './core-loop.ts'
+import { hasSparseGossip, skipsTestDials } from '../core/state/economies.ts'
 import type { Event } from '../core/state/effect.ts'
 import type { DialOutcome, PeerHint } from '../core/state/input.ts'
 import { encodeMessage } from '../core/state/messages.ts'
@@ -32,7 +33,6 @@ import { followLiveness, onAbsenceTimeout } from './follow-liveness.ts'
 import { FOREIGN_PEER, isForeignPeer } from './foreign-peer.ts'
 import { Inbox, type Refusals } from './inbox.ts'
 import { isRemote } from './is-remote.ts'
-import { mayRelay } from './may-relay.ts'
 import { MeshGossip } from './mesh-gossip.ts'
 import { GossipNeighbours, Neighbours } from './neighbours.ts'
 import type { OwnMetadata } from './own-metadata.ts'
@@ -197,7 +197,7 @@ class Shell implements Discovery {
     network.idle.start({
       idleMs: profile.linger,
       keeps: (peerId) => network.liveness.isWatched(peerId) || this.state.registry.get(peerId)?.root === this.root,
-      mayRelay: (peerId) => mayRelay(this.state, peerId),
+      mayRelay: () => skipsTestDials(this.state),
     })
     network.expiredSecrets.follow((peerId) => this.state.registry.get(peerId) !== undefined)
     this.#gossip?.subscribe()
@@ -445,6 +445,8 @@ class Shell implements Discovery {
     if (event.type === 'suspected') this.#suspects.watch(event.peerId)
     if (event.type === 'down' && event.why === 'dead')
       this.#localRoots.confirmExit(event.record, () => this.rootEnded(event.record.peerId, event.record.inc))
+    if ((event.type === 'up' || event.type === 'down') && event.record.parent === undefined)
+      this.#gossip?.setSparse(hasSparseGossip(this.state))
     this.#handlers.handle(event)
     this.report(event)
   }

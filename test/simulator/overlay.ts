@@ -1,4 +1,6 @@
 import type { Facts } from '../../discovery/core/state/messages.ts'
+import { MAX_DENSE_GOSSIP_ROOTS } from '../../discovery/core/state/economies.ts'
+import { GOSSIP_DEGREES } from '../../node/network/libp2p-internals/gossip-degrees.ts'
 import { repeatsDeaths } from '../../discovery/core/swim/verdict.ts'
 import { otherEnd } from './actor.ts'
 import type { Link, SimulatedActor } from './actor.ts'
@@ -7,10 +9,6 @@ import { shuffled } from './rng.ts'
 import type { Rng } from './rng.ts'
 import type { VirtualClock } from './virtual-clock.ts'
 
-/** The numbers of gossipsub, as in `gossip-services.ts`. */
-const meshDegree = 3
-const meshLow = 2
-const meshHigh = 4
 const heartbeat = 3_000
 /** How long a message with the same bytes counts as seen. */
 const seenTtl = 120_000
@@ -54,7 +52,7 @@ export interface OverlayEvents {
 }
 
 /**
- * Gossipsub with what matters here: a publish goes to every subscribed neighbour, who passes it on to its mesh (some three
+ * Gossipsub with what matters here: a publish goes to every subscribed neighbour, who passes it on to its mesh (three to six
  * of its neighbours, mended at each heartbeat) unless it has seen the same bytes within two minutes. Left out is its
  * lazy repair by `IHAVE`, so that what a mesh loses stays lost until anti-entropy finds it.
  */
@@ -128,6 +126,7 @@ export class Overlay {
   }
 
   #beat(actor: SimulatedActor): void {
+    const { D: meshDegree, Dlo: meshLow, Dhi: meshHigh } = degreesFor(actor)
     const meshed: Link[] = []
     const others: Link[] = []
     for (const link of actor.links.values()) {
@@ -138,7 +137,8 @@ export class Overlay {
       let missing = meshDegree - meshed.length
       for (const link of shuffled(this.#rng, others)) {
         if (missing === 0) break
-        if (degreeOf(otherEnd(link, actor)) >= meshHigh) continue
+        const other = otherEnd(link, actor)
+        if (degreeOf(other) >= degreesFor(other).Dhi) continue
         link.meshed = true
         missing--
       }
@@ -149,6 +149,10 @@ export class Overlay {
       }
     }
   }
+}
+
+function degreesFor({ isOlder, core }: SimulatedActor) {
+  return GOSSIP_DEGREES[!isOlder && core.registry.rootCount > MAX_DENSE_GOSSIP_ROOTS ? 'sparse' : 'dense']
 }
 
 function degreeOf(actor: SimulatedActor): number {

@@ -38,7 +38,7 @@ export interface IdlePolicy {
   /** Whether a peer stays connected in any case. */
   keeps(peer: string): boolean
   /** Whether the mesh has many relays that would lead to a peer which cannot be dialled. */
-  mayRelay?(peer: string): boolean
+  mayRelay?(): boolean
 }
 
 /** The streams of calls, which stay open between calls. */
@@ -216,7 +216,7 @@ export class IdleConnections {
     if (connections.some((connection) => onDemand.has(connection))) return true
     // A former neighbour that was never called, and is behind no NAT, is like any root that was never connected.
     const isListed = ({ remoteAddr }: Connection): boolean => addresses.map(ipOf).includes(ipOf(remoteAddr.toString()))
-    if (use.bytes === 0 && connections.every(isListed) && this.#policy!.mayRelay?.(use.peer) === true) return true
+    if (use.bytes === 0 && connections.every(isListed) && this.#policy!.mayRelay?.() === true) return true
     if (use.isDialling) return false
     use.isDialling = true
     try {

@@ -6,6 +6,7 @@ import { startNetwork } from '../../../../node/network/network.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 import { muxerOf, ownIpOf, ping, tcpSocketOf } from '../../../../node/network/libp2p-internals/connection-fields.ts'
 import { stopConnectionPruner } from '../../../../node/network/libp2p-internals/connection-pruner.ts'
+import { setGossipDegrees } from '../../../../node/network/libp2p-internals/gossip-degrees.ts'
 import { outboundStreamsOf } from '../../../../node/network/libp2p-internals/gossip-streams.ts'
 import { clearLeftoverTimers } from '../../../../node/network/libp2p-internals/leftover-timers.ts'
 import { guardOpens } from '../../../../node/network/libp2p-internals/open-guard.ts'
@@ -54,6 +55,7 @@ test.each<[string, () => unknown]>([
   ['connection.muxer', () => muxerOf(bare)],
   ['connection.maConn.socket', () => ownIpOf(bare)],
   ['muxer.ping', () => ping(bare)],
+  ['gossip.opts', () => setGossipDegrees(bare, 'sparse')],
   ['gossip.streamsOutbound', () => outboundStreamsOf(bare)],
   ['addressManager._updatePeerStoreAddresses', () => clearLeftoverTimers(bare)],
   ['connectionManager.connectionPruner', () => stopConnectionPruner(bare)],
