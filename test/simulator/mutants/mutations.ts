@@ -414,7 +414,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'party === undefined || message.round <= party.round',
     replace: 'party === undefined',
     plan: { mode: 'liveness', faults: ['weather'] },
-    seed: 302,
+    seed: 98,
   },
   {
     rule: 'a leaving arbiter hands over who holds what',
@@ -457,7 +457,7 @@ export const mutations: readonly KnownMutation[] = [
       links.onDialled(turn, input.peerId, input.outcome)
       if (before && !state.registry.get(input.peerId)) claims.sendLastRenewal(turn, before.peerId, before.inc)\n`,
     plan: firewalls,
-    seed: 3,
+    seed: 8,
   },
   {
     rule: 'a root is declared dead for refusals only once',
