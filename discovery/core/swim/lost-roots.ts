@@ -5,7 +5,7 @@ import type { Lost } from '../state/liveness.ts'
 import { type CoreState, ownRecord, type Turn } from '../state/state.ts'
 
 /** Above this many roots, each redials lost roots proportionally less often. */
-const lostDialers = 16
+const lostDialers = 32
 /** The highest multiplier of redials for a root that has lost most of its mesh. */
 export const MAX_REDIAL_MULTIPLIER = 64
 /** The multiplier grows by one for this many lost roots per remaining root. */

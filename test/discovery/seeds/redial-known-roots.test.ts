@@ -87,7 +87,7 @@ test('redials take turns, are few unless the root is alone, are fewer in a large
   const ids = absent.map(({ peerId }) => peerId)
   expect(dialled(2, absent, [])).toEqual(ids)
   expect(dialled(3, [at('live', 100), at('replaced', 100), ...absent], [at('live', 100)])).toEqual(ids.slice(0, 3))
-  const many = Array.from({ length: 64 }, (_, n) => at(`live${n}`, 100 + n))
+  const many = Array.from({ length: 128 }, (_, n) => at(`live${n}`, 100 + n))
   // A quarter of the rounds, give or take seven standard deviations.
   expect(Math.abs(dialled(1_000, [many[0]!, ...absent], many).length - 250)).toBeLessThan(100)
   vi.useRealTimers()
