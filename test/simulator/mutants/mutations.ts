@@ -342,7 +342,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'return fromChild && kept.record.parent === undefined',
     replace: 'return false',
     scenario: backAgain,
-    seed: 1,
+    seed: 3,
   },
   {
     rule: 'who was stopped gives others more time on waking',
