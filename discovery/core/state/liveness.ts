@@ -35,6 +35,8 @@ export interface PendingProbe {
   readonly helpers: Set<string>
   /** How many were asked. */
   asked: number
+  /** Whether one of them has reached the target. */
+  isHelped?: boolean
 }
 
 /** An indirect probe on behalf of a neighbour. */
@@ -52,7 +54,7 @@ interface IndirectProbe {
 class LocalHealth {
   /** 0 when healthy. Timeouts are multiplied by `1 + score`. */
   score = 0
-  /** The fraction of recent probes that their targets answered directly, however late. */
+  /** The fraction of recent probes that were answered directly, however late. Those that a helper answered are left out. */
   answerRate = 1
   /** Few probes are answered, so accusations against this actor may be right. */
   cutOff = false
@@ -100,6 +102,8 @@ export class Liveness {
   readonly overload = new Overload()
   /** The last sequence number. */
   seq = 0
+  /** The neighbour that has last reached a target for this root. */
+  lastHelper: string | undefined
   /** Round-robin index of the next probe target. */
   round = 0
   nextProbeAt = Infinity

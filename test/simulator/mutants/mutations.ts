@@ -72,7 +72,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'const { roll, settled, term, candidate } = votes',
     replace: 'const { roll, settled } = votes; const [term, candidate] = [0, null]',
     plan: quorum,
-    seed: 2,
+    seed: 28,
   },
   {
     rule: 'an elector without votes asks all others before it votes',
@@ -457,7 +457,7 @@ export const mutations: readonly KnownMutation[] = [
       links.onDialled(turn, input.peerId, input.outcome)
       if (before && !state.registry.get(input.peerId)) claims.sendLastRenewal(turn, before.peerId, before.inc)\n`,
     plan: firewalls,
-    seed: 8,
+    seed: 14,
   },
   {
     rule: 'a root is declared dead for refusals only once',

@@ -131,6 +131,18 @@ describe('a root', () => {
     expect([...dialled(effects), ...dialled(passHelped(core, 1_000, 'ack'))]).toContain('p0')
   })
 
+  test('that reaches the others only through one neighbour goes on refuting', () => {
+    const others = Array.from({ length: 9 }, (_, index) => `p${index}`)
+    const core = rootAmong(others.length, others.slice(1))
+    for (let ms = 0; ms < suspicion.max; ms += 10) {
+      for (const { to, message } of sent(core.pass(10), 'probeRequest'))
+        if (to === 'p0') core.hear(to, { type: 'ack', seq: message.seq, digest })
+    }
+    const accusation = { peerId: 'me', inc: 1, rev: 0, by: 'p1', age: 0 }
+    core.hear('p0', { type: 'facts', facts: [{ kind: 'suspect', accusation }], claim: null })
+    expect(core.state.counters.refutations).toBe(1)
+  })
+
   test('accuses whoever answers neither it nor its neighbours, and tells it so', () => {
     const core = rootAmong(5, ['p0'])
     const effects = passHelped(core, probe.interval + probe.timeout + probe.indirect + 2 * batch, 'nack')
