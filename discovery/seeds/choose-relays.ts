@@ -35,7 +35,10 @@ export function chooseRelays(choice: Choice): { roots: ActorRecord[]; isPartial:
     if (history.carrierTo(peerId) !== undefined) return true
     return adverts?.relay !== 'off' && history.relayTo(peerId) === undefined && addrs.some(isExternalAddress)
   }
-  const candidates = shuffled([...registry.roots()].filter(mayCarry))
+  // If only one root has a route, a repeated search must not miss it by chance.
+  const askedInVain = history.askedInVain(target)
+  const hasFailed = ({ peerId }: ActorRecord): number => Number(askedInVain.includes(peerId))
+  const candidates = shuffled([...registry.roots()].filter(mayCarry)).toSorted((a, b) => hasFailed(a) - hasFailed(b))
   const ends = [target, self].flatMap((id) => candidates.filter(({ peerId }) => peerId === id))
   const others = candidates.filter((root) => !ends.includes(root))
   const distanceOf = ({ peerId }: ActorRecord): number => {

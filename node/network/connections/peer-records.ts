@@ -11,6 +11,8 @@ export interface Failure {
   readonly mayBeAlive: boolean
   /** Whether a wider search would ask further relays. */
   readonly isPartial?: boolean
+  /** The peer ids of the relays that were asked. */
+  readonly asked?: readonly string[]
 }
 
 /** A search's result is undefined if the peer is not a living actor of the mesh. */

@@ -86,6 +86,7 @@ class RouteSearch {
       text: describeNoRoute(this.#route.map, this.#peer, this.#plan, refusals),
       mayBeAlive: refusals.some(([, refusal]) => SIGNS_OF_LIFE.has(refusal)),
       isPartial: this.#plan.isPartial === true,
+      asked: [...this.#refusals.keys()].map(({ id }) => id),
     }
   }
 

@@ -29,6 +29,8 @@ export interface RelayHistory {
   carrierTo(peer: string): Connection | undefined
   /** The relay of the on-demand connection to a peer, if there is one. */
   relayTo(peer: string): string | undefined
+  /** The relays that the last search for a peer has asked, if it has failed. */
+  askedInVain(peer: string): readonly string[]
   /** The relays of the latest on-demand connections, the newest last. */
   readonly recent: ReadonlySet<string>
 }

@@ -77,6 +77,10 @@ export class Routes implements RelayHistory {
     return relayed && relayPeerOf(relayed.remoteAddr.toString())
   }
 
+  askedInVain(peer: string): readonly string[] {
+    return this.#peers.find(peer)?.failure?.asked ?? []
+  }
+
   /** Why the last search found no route to a peer; undefined if it has been connected since, or was never sought. */
   whyNone(peer: string): string | undefined {
     return this.#peers.find(peer)?.failure?.text

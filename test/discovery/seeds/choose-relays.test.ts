@@ -14,6 +14,7 @@ function choose(
   roundTrips: Record<string, number> = {},
   recent: string[] = [],
   width = 'any',
+  askedInVain: string[] = [],
 ): string[] {
   const all = [root('self'), root('target'), ...roots]
   const state = {
@@ -25,6 +26,7 @@ function choose(
       peer in roundTrips ? { direction: 'outbound', muxer: { getRTT: () => roundTrips[peer] } } : undefined,
     relayTo: () => undefined,
     recent: new Set(recent),
+    askedInVain: () => askedInVain,
   }
   const chosen = chooseRelays({
     discovery: { state, self: { id: 'self' } },
@@ -60,6 +62,17 @@ test('asks few of 200 roots: one that has worked, the oldest, and a neighbour of
   expect(chosen).toHaveLength(MAX_RELAYS_ASKED)
   expect(chosen).toEqual(expect.arrayContaining(['host-150', 'host-0', 'host-1']))
   expect(chosen.some((peerId) => rings.neighbours(() => all as never).has(peerId))).toBe(true)
+})
+
+test('a repeated search asks other roots, and still those that every root chooses', () => {
+  const hosts = Array.from({ length: 30 }, (_, index) => root(`host-${index}`, { addrs: PORT, inc: 2 + index }))
+  for (let round = 0; round < 20; round++) {
+    const first = choose(hosts)
+    const second = choose(hosts, {}, [], 'any', first)
+    expect(second).toEqual(expect.arrayContaining(['host-0', 'host-1']))
+    // Two places are kept for the target's neighbours, of which there are few.
+    expect(second.filter((peerId) => !first.includes(peerId)).length).toBeGreaterThanOrEqual(MAX_RELAYS_ASKED - 4)
+  }
 })
 
 test('a narrow search asks connected roots and the oldest resident one, or only one that has worked', () => {
