@@ -41,7 +41,8 @@ export function useBuilds() {
   async function startReplica(name: string, build: Build, store: string, fixture: URL): Promise<Replica> {
     const program = await startFixture(name, build, store, fixture)
     await program.waitForLine('serving', 30_000)
-    await waitForActor(name)
+    // An actor joins the groups of its kinds in a later version of its record.
+    await waitForActor(name, { where: ({ groups }) => groups.some((group) => group.startsWith('entity:')) })
     const stop = async (signal: NodeJS.Signals): Promise<void> => {
       program.kill(signal)
       await program.waitForExit(30_000)
