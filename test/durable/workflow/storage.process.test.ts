@@ -137,10 +137,12 @@ test('nothing of a tree, its journals or its tenants is left after keepMs', asyn
   })
   expect((await contentOf(url)).length).toBeGreaterThan(7)
   using clock = fakeClock()
-  await eventually('all is gone', async () => {
+  const isAllGone = async () => {
     await clock.advance(DAY)
     return (await contentOf(url)).every((entry) => entry.includes('.window') && !entry.includes('top::'))
-  })
+  }
+  // A tenant's row is deleted 10 s of real time after its last grant.
+  await eventually('all is gone', isAllGone, 15_000)
 })
 
 test.each(['refuses', 'loses its answers'])('while the store %s, no step runs again and no catch runs', async (how) => {
