@@ -35,10 +35,10 @@ export function chooseRelays(choice: Choice): { roots: ActorRecord[]; isPartial:
     if (history.carrierTo(peerId) !== undefined) return true
     return adverts?.relay !== 'off' && history.relayTo(peerId) === undefined && addrs.some(isExternalAddress)
   }
-  // If only one root has a route, a repeated search must not miss it by chance.
+  // Relays that the last search asked go last. Otherwise a repeat could miss the only one with a route again.
   const askedInVain = history.askedInVain(target)
-  const hasFailed = ({ peerId }: ActorRecord): number => Number(askedInVain.includes(peerId))
-  const candidates = shuffled([...registry.roots()].filter(mayCarry)).toSorted((a, b) => hasFailed(a) - hasFailed(b))
+  const penaltyOf = ({ peerId }: ActorRecord): number => Number(askedInVain.includes(peerId))
+  const candidates = shuffled([...registry.roots()].filter(mayCarry)).toSorted((a, b) => penaltyOf(a) - penaltyOf(b))
   const ends = [target, self].flatMap((id) => candidates.filter(({ peerId }) => peerId === id))
   const others = candidates.filter((root) => !ends.includes(root))
   const distanceOf = ({ peerId }: ActorRecord): number => {

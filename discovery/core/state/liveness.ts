@@ -54,7 +54,7 @@ interface IndirectProbe {
 class LocalHealth {
   /** 0 when healthy. Timeouts are multiplied by `1 + score`. */
   score = 0
-  /** The fraction of recent probes that were answered directly, however late. Those that a helper answered are left out. */
+  /** The fraction of recent probes that got a direct answer, however late. A probe that only a helper answered is not counted. */
   answerRate = 1
   /** Few probes are answered, so accusations against this actor may be right. */
   cutOff = false
@@ -102,7 +102,7 @@ export class Liveness {
   readonly overload = new Overload()
   /** The last sequence number. */
   seq = 0
-  /** The neighbour that has last reached a target for this root. */
+  /** The helper of the last indirect probe that succeeded. It is asked again, because it may be the only route. */
   lastHelper: string | undefined
   /** Round-robin index of the next probe target. */
   round = 0
