@@ -53,7 +53,10 @@ export async function ping(connection: Connection): Promise<void> {
 
 /** Resolves when the peer has received all that the multiplexer has sent so far. An earlier ping cannot show that. */
 export async function pingBehindData(connection: Connection): Promise<void> {
-  if ((connection as ConnectionFields).muxer?.activePing !== undefined) await ping(connection)
+  const { muxer } = connection as ConnectionFields
+  const earlier = muxer?.activePing
+  // yamux forgets its keep-alive ping a few microtasks after the answer. Until then a new ping would resolve at once.
+  if (earlier !== undefined) while (muxer?.activePing === earlier) await ping(connection)
   await ping(connection)
 }
 

@@ -5,9 +5,10 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { expect, test } from 'vitest'
 import { isSecretRefused } from '../../../../discovery/shell/dial-outcome.ts'
 import { isForeignPeer } from '../../../../discovery/shell/foreign-peer.ts'
+import { muxerOf, ping } from '../../../../node/network/libp2p-internals/connection-fields.ts'
 import { MAX_OPENS_AT_ONCE } from '../../../../node/network/libp2p-internals/open-guard.ts'
 import { openAhead } from '../../../../node/network/libp2p-internals/select-ahead.ts'
-import { delayInput } from '../../../../node/network/libp2p-internals/transport-input.ts'
+import { delayInput, onInput } from '../../../../node/network/libp2p-internals/transport-input.ts'
 import { CancelScope } from '../../../../node/scopes/cancel-scope.ts'
 import { MAX_STREAMS_OPENING } from '../../../../rpc/caller/lane.ts'
 import { openStream } from '../../../../rpc/caller/open-stream.ts'
@@ -77,6 +78,28 @@ test('streams that are reset before their answer do not flood a busy peer', asyn
   release()
   await all
   expect([near.status, far.status]).toEqual(['open', 'open'])
+})
+
+test('the answer to an earlier keep-alive ping frees no slot', async () => {
+  await using pair = await startPair()
+  const [near, far] = await connectToEcho(pair)
+  await ping(near)
+  await ping(far)
+  const releaseAnswer = delayInput(near, Infinity)
+  const arrived = new Promise<void>((resolve) => onInput(far, resolve))
+  // Like yamux's keep-alive, this ping has a signal.
+  const keepAlive = (muxerOf(near) as { ping(options: object): Promise<number> }).ping({ signal: inTime() })
+  await arrived
+  const releaseStreams = delayInput(far, Infinity)
+  const { opened, all } = openAndReset(near, MAX_STREAMS_OPENING + 1)
+  await eventually('the slots are taken', () => opened.length >= MAX_STREAMS_OPENING)
+  releaseAnswer()
+  await keepAlive
+  for (let turns = 0; turns < 10; turns++) await turn()
+  const count = opened.length
+  releaseStreams()
+  await all
+  expect(count).toBe(MAX_STREAMS_OPENING)
 })
 
 test('openings that wait for a slot fail when their connection closes', async () => {
