@@ -81,6 +81,7 @@ export const deploy: Feature = {
     }),
   ],
   vitals: (runtime) => keepers.of(runtime)?.vitals(),
+  whyNotServing: (runtime) => keepers.of(runtime)?.startUp.whyNotServing(),
   async start(_settings, actor) {
     if (acceptsCode(actor)) return HOST_HOOKS
     const hidden = process.env[HIDDEN_VARIABLE]

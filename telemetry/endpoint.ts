@@ -22,15 +22,22 @@ export interface MetricsEndpoint {
   close(): Promise<void>
 }
 
+interface Sources {
+  readonly read: () => Promise<string>
+  readonly whyNotReady: () => Promise<string | undefined>
+}
+
 /**
- * Serves text at `/metrics`.
+ * Serves text at `/metrics`, and the probes `/healthz` and `/readyz`.
  *
  * @param read produces the text. Concurrent requests share one call.
+ * @param whyNotReady returns undefined if `/readyz` passes
  * @throws GreenroomError `METRICS_ADDRESS` when the address cannot be bound
  */
 export async function serveText(
   { host, port }: EndpointAddress,
   read: () => Promise<string>,
+  whyNotReady: Sources['whyNotReady'],
 ): Promise<MetricsEndpoint> {
   let reading: Promise<string> | undefined
   const readOnce = async (): Promise<string> => {
@@ -41,7 +48,7 @@ export async function serveText(
   }
   let isLocal = true
   const server = new HttpServer(MAX_SCRAPERS, SCRAPE_REQUEST_MS)
-  server.serve((request, response) => void answer(request, response, isLocal, readOnce))
+  server.serve((request, response) => void answer(request, response, isLocal, { read: readOnce, whyNotReady }))
   await listen(server, host, port)
   const { address, family, port: open } = server.address() as AddressInfo
   isLocal = /^127\.|^::1$/.test(address)
@@ -57,8 +64,10 @@ export async function serveText(
 }
 
 async function listen(server: Server, host: string, port: number): Promise<void> {
+  // Without a host, Node also takes `::`, but falls back to IPv4 on a system without IPv6.
+  const place = host === '::' ? { port } : { host, port }
   // Workers of node:cluster would otherwise all get the same free port.
-  server.listen({ host, port, exclusive: port === 0 })
+  server.listen({ ...place, exclusive: port === 0 })
   try {
     await once(server, 'listening')
   } catch (cause) {
@@ -76,22 +85,27 @@ async function answer(
   request: IncomingMessage,
   response: ServerResponse,
   isLocal: boolean,
-  read: () => Promise<string>,
+  { read, whyNotReady }: Sources,
 ): Promise<void> {
-  const refuse = (status: number, why: string): void =>
-    void response.writeHead(status, { 'content-type': 'text/plain' }).end(`${why}\n`)
+  const say = (status: number, line: string): void =>
+    void response.writeHead(status, { 'content-type': 'text/plain' }).end(`${line}\n`)
   // Protects against DNS rebinding from a web page.
   if (isLocal && !isLocalName(request.headers.host))
-    return refuse(403, 'this endpoint is local: use 127.0.0.1 or localhost as the host name')
-  const path = request.url?.split('?', 1)[0]
-  if (path !== '/metrics') return refuse(404, 'metrics are at /metrics')
-  if (request.method !== 'GET' && request.method !== 'HEAD') return refuse(405, 'metrics are read with GET')
+    return say(403, 'this endpoint is local: use 127.0.0.1 or localhost as the host name')
+  const path = request.url?.split('?', 1)[0] ?? ''
+  if (!['/metrics', '/healthz', '/readyz'].includes(path))
+    return say(404, 'metrics are at /metrics, and probes at /healthz and /readyz')
+  if (request.method !== 'GET' && request.method !== 'HEAD') return say(405, `${path} is read with GET`)
   try {
-    const text = await read()
-    response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }).end(text)
+    if (path === '/metrics') {
+      const text = await read()
+      return void response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }).end(text)
+    }
+    const why = path === '/readyz' ? await whyNotReady() : undefined
+    say(why === undefined ? 200 : 503, why === undefined ? 'ok' : `not ready: ${why}`)
   } catch (error) {
-    areaLog('telemetry').warn(`metrics could not be read: ${describeError(error)}`)
-    refuse(500, 'metrics could not be read')
+    areaLog('telemetry').warn(`${path.slice(1)} could not be read: ${describeError(error)}`)
+    say(500, `${path.slice(1)} could not be read`)
   }
 }
 

@@ -10,6 +10,7 @@ export const membershipCommands = commandGroup('Manage membership:', declare, {
   up: async () => (await import('../commands/up.ts')).up,
   install: async () => (await import('../commands/install.ts')).install,
   uninstall: async () => (await import('../commands/install.ts')).uninstall,
+  warm: async () => (await import('../commands/warm.ts')).warm,
   invite: async () => (await import('../commands/membership.ts')).printInvitation,
   join: async () => (await import('../commands/membership.ts')).joinByInvitation,
   rotate: async () => (await import('../commands/rotate.ts')).rotate,
@@ -55,6 +56,10 @@ function declare(declaration: Declaration) {
         'sudo greenroom uninstall',
       ])
       .option('--dry-run', 'prints what it would do'),
+    warm: declaration.plain('warm', 'fills the caches that speed up a start; for the build of an image', [
+      'greenroom warm',
+      'node_modules/.bin/greenroom warm',
+    ]),
     invite: declaration
       .ofMesh('invite', 'prints an invitation that lets other machines join the mesh', [
         'greenroom invite',
@@ -142,7 +147,10 @@ function withRootOptions(command: ReturnType<Declaration['ofMesh']>) {
         'network type, which sets the failure detection timeouts: loopback, lan or wan; default lan, or wan after joining a wan mesh',
       ).choices(PROFILES),
     )
-    .option('--metrics <address>', 'serves Prometheus metrics: :9464 on loopback, 0.0.0.0:9464 on all interfaces')
+    .option(
+      '--metrics <address>',
+      'serves /metrics, /healthz and /readyz: :9464 on loopback, [::]:9464 on all interfaces',
+    )
     .option('--dashboard [address]', 'serves the web dashboard on a loopback port; default :7070')
     .option(
       '--act',

@@ -6,7 +6,7 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { UNREADY_DEPLOYMENTS } from '../../deploy/builtins.ts'
-import { UNREADY, type Unready } from '../../deploy/records/unready.ts'
+import { blocksReadiness, UNREADY, type Unready } from '../../deploy/records/unready.ts'
 import { lacksBuiltin } from '../../deploy/records/lacks-builtin.ts'
 
 /** How long `health` and systemd wait for the deployments of a host that has just started. @limit Internal */
@@ -21,11 +21,6 @@ export async function untilServing(root: Portal, waitMs: number): Promise<Unread
     if (!unready.some(blocksReadiness) || performance.now() >= deadline) return unready
     await pause(READY_POLL_MS, { scopes: [currentScope()] })
   }
-}
-
-/** A deployment that is down on all hosts must not keep this one from counting as ready. */
-export function blocksReadiness({ state }: Unready): boolean {
-  return state !== 'down'
 }
 
 /** One line, which is escaped. */

@@ -4,7 +4,7 @@ import { DEPLOYMENTS } from '../builtins.ts'
 import { findHost, type Host } from '../policy/placement.ts'
 import type { DeploymentStatus } from '../records/deployment.ts'
 import { readDeployments } from '../records/shapes.ts'
-import type { Unready } from '../records/unready.ts'
+import { blocksReadiness, type Unready } from '../records/unready.ts'
 import type { Deployer } from '../runtime/deployer.ts'
 import { otherHosts, portalToPeer } from './peers.ts'
 import { MAX_PEERS_TRIED } from './plan-gossip.ts'
@@ -38,6 +38,12 @@ export class StartUp {
     const failed = waiting.filter(({ name }) => this.#failed!.has(name))
     this.#failed = new Set(failed.map(({ name }) => name))
     return await Promise.all(failed.map(async (status) => await this.#judge(status)))
+  }
+
+  /** Answers `/readyz`. Anyone may ask that, so it names no deployment. */
+  async whyNotServing(): Promise<string | undefined> {
+    const isBlocked = (await this.unready()).some(blocksReadiness)
+    return isBlocked ? "it does not serve its deployments yet: see 'greenroom health'" : undefined
   }
 
   #notServing(): DeploymentStatus[] {

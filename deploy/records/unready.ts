@@ -12,6 +12,11 @@ export interface Unready {
   readonly problem?: string | undefined
 }
 
+/** A deployment that is down on all hosts must not keep this one from counting as ready. */
+export function blocksReadiness({ state }: Unready): boolean {
+  return state !== 'down'
+}
+
 export const UNREADY = shape.list(
   shape.object({
     name: shape.optional(shape.string),

@@ -3,7 +3,7 @@ export interface Confirmations {
   /** Names of the connected roots that confirmed the change. If there are none, it is only stored on this machine. */
   readonly confirmed: readonly string[]
   /**
-   * Names of the roots that may not have the change: they did not answer in time, are out of reach, or were declared
+   * Names of the roots that may not have the change: they did not answer in time, refused it, are out of reach, or were declared
    * dead in the last day and may only be cut off. A root whose name is unknown is listed by its peer id, and a dead one
    * that shares a live root's name also has the end of its id.
    */

@@ -9,10 +9,9 @@ import { namesIn, openPrivateDirectory, readPrivateFile, replacePrivateFile } fr
 import * as v from '../../node/input/shapes.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
 import { openRendezvousFolder } from '../rendezvous/rendezvous-directory.ts'
-import { Rendezvous } from '../rendezvous/rendezvous.ts'
 import type { MeshPaths } from './mesh-paths.ts'
 import { SECRET_BYTES } from './secret-file.ts'
-import { readStoredMesh, rendezvousFolders } from './stored-mesh.ts'
+import { hasRunningRoots, readStoredMesh } from './stored-mesh.ts'
 
 const MARK_FILE = 'founding.json'
 const MAX_MARK_BYTES = 1024 * 1024
@@ -80,15 +79,6 @@ async function undoMarked(paths: MeshPaths, file: string, pid: number): Promise<
   for (const path of [...secrets, ...made]) await rm(path, { recursive: true, force: true })
   // A folder with earlier files stays.
   for (const folder of folders) await rmdir(folder).catch(() => {})
-}
-
-async function hasRunningRoots(paths: MeshPaths): Promise<boolean> {
-  const rendezvous = new Rendezvous(paths.runtime, { mirrors: await rendezvousFolders(paths) })
-  try {
-    return (await rendezvous.entries()).length > 0
-  } finally {
-    await rendezvous.close()
-  }
 }
 
 /** Programs with another runtime directory share only the state directory, so the mark is there if possible. */

@@ -12,6 +12,7 @@ import { joinKeyOf, encodeInvitationToken, type Invitation, readInvitationToken 
 import type { InvitationIssuer, Refusal } from './invitations.ts'
 import { type LedgerUpdate, packUpdate, unpackUpdate } from './ledger-messages.ts'
 import type { Ledger } from './ledger.ts'
+import { givenSecretFile } from './secret-file.ts'
 
 const SECRET_BYTES = 32
 const MAX_REFUSAL_CHARACTERS = 1_024
@@ -137,13 +138,18 @@ export async function renew({
     throw new GreenroomError('NOBODY_THERE', `${peer.slice(-8)} does not answer at its join endpoint`, { cause })
   throw new GreenroomError(
     'DOORS_SHUT',
-    `${peer.slice(-8)} accepts none of this actor's secrets: if it is in mesh '${mesh}', the secret was changed too long ago, or too often: ${newInvitationAdvice(mesh)}`,
+    `${peer.slice(-8)} accepts none of this actor's secrets: if it is in mesh '${mesh}', the secret was changed too long ago, or too often: ${oldSecretAdvice(mesh)}`,
     { cause },
   )
 }
 
-/** Advice for a user whose machine missed a rotation. */
-export function newInvitationAdvice(mesh: string): string {
+/** Advice for the user of this machine, which has missed a rotation. */
+export function oldSecretAdvice(mesh: string): string {
+  const file = givenSecretFile()
+  return file === undefined ? newInvitationAdvice(mesh) : `put the mesh's current secret into ${file}`
+}
+
+function newInvitationAdvice(mesh: string): string {
   return `ask a member for a new invitation ('greenroom invite --mesh ${mesh}' there) and use it here ('greenroom join <invitation>')`
 }
 

@@ -17,7 +17,7 @@ import {
   summaryOf,
   unpackUpdate,
 } from './ledger-messages.ts'
-import { compareRotations, FutureRotation } from './rotation.ts'
+import { compareRotations, FutureRotation, type Rotation } from './rotation.ts'
 
 const LEDGER_PROTOCOL = '/greenroom/ledger/1'
 /** Maximum size of one message. @limit Protocol */
@@ -65,29 +65,41 @@ export class LedgerExchange {
     })
   }
 
-  /** Syncs with a connected root and returns whether that succeeded. Never rejects. */
-  async compareWith(peer: string): Promise<boolean> {
-    if (!this.#network.isConnected(peer)) return false
-    const exchange = async (signal: AbortSignal): Promise<void> => {
+  /** Syncs with a connected root. Returns what that root had before, or undefined if the sync failed. Never rejects. */
+  async compareWith(peer: string): Promise<LedgerSummary | undefined> {
+    if (!this.#network.isConnected(peer)) return undefined
+    const exchange = async (signal: AbortSignal): Promise<LedgerSummary> => {
       const connection = await this.#network.connect(peer, [], signal)
       const stream = await connection.newStream(LEDGER_PROTOCOL, { signal })
-      await this.#withFrames(stream, peer, signal, async (frames, from) => {
+      return await this.#withFrames(stream, peer, signal, async (frames, from) => {
         await frames.write(encodeSummary(summaryOf(this.#ledger)), { signal })
         const { summary, update } = readResponse((await frames.read({ signal })).subarray())
         const news = this.#newsFor(summary, from)
         this.#receive(update, summary, from)
         await frames.write(encode(packUpdate(news)).slice(), { signal })
-        // The peer confirms once it has merged the update.
+        // The peer answers once it has merged or refused the update.
         await frames.read({ signal })
+        return summary
       })
     }
     try {
-      await withLoopTimeout(EXCHANGE_TIMEOUT_MS, exchange, { signal: this.#closing.signal })
-      return true
+      return await withLoopTimeout(EXCHANGE_TIMEOUT_MS, exchange, { signal: this.#closing.signal })
     } catch (error) {
       areaLog('discovery').debug(`ledger exchange with ${peer.slice(-8)} failed: ${describeError(error)}`)
-      return false
+      return undefined
     }
+  }
+
+  /**
+   * Syncs with a root, and returns whether that succeeded. Never rejects.
+   *
+   * @param rotation must then be that root's newest. A sync also succeeds if it is withheld, refused or outranked.
+   */
+  async confirm(peer: string, rotation?: Rotation): Promise<boolean> {
+    if ((await this.compareWith(peer)) === undefined) return false
+    if (rotation === undefined) return true
+    const theirs = (await this.compareWith(peer))?.rotation
+    return theirs !== undefined && compareRotations(theirs, rotation) === 0
   }
 
   close(): void {
@@ -112,16 +124,17 @@ export class LedgerExchange {
     }
   }
 
-  async #withFrames(
+  async #withFrames<T>(
     stream: Stream,
     peer: string,
     signal: AbortSignal,
-    talk: (frames: Frames, from: LedgerPeer) => Promise<void>,
-  ): Promise<void> {
+    talk: (frames: Frames, from: LedgerPeer) => Promise<T>,
+  ): Promise<T> {
     const frames = lpStream(stream, { maxDataLength: MAX_LEDGER_BYTES })
     try {
-      await talk(frames, { id: peer, hasNewest: this.#secrets.hasNewest(peer) })
+      const result = await talk(frames, { id: peer, hasNewest: this.#secrets.hasNewest(peer) })
       await stream.close({ signal })
+      return result
     } catch (error) {
       if (error instanceof FutureRotation && !this.#warnedOfClock) {
         this.#warnedOfClock = true

@@ -36,7 +36,11 @@ export async function saveLedger(path: string, ledger: Ledger): Promise<void> {
     return undefined
   })
   if (there !== undefined) mergeLedger(ledger, there)
-  await replacePrivateFile(path, JSON.stringify(textOf(ledger.content)))
+  await overwriteLedger(path, ledger.content)
+}
+
+export async function overwriteLedger(path: string, content: LedgerContent): Promise<void> {
+  await replacePrivateFile(path, JSON.stringify(textOf(content)))
 }
 
 /** Adds the bans and the rotation of a stored ledger. Returns whether anything was new. */

@@ -15,7 +15,7 @@ import { targetOf } from '../records/actor-info.ts'
 import { rosterSaveDelayMs } from '../records/save-delay.ts'
 import type { Ban, SignedBan } from '../records/ban.ts'
 import type { Discovery, Observation } from '../shell/discovery.ts'
-import { newInvitationAdvice, renew } from './join-requests.ts'
+import { oldSecretAdvice, renew } from './join-requests.ts'
 import { type Confirmations, confirmations } from './confirmations.ts'
 import { LedgerExchange } from './ledger-exchange.ts'
 import type { LedgerUpdate } from './ledger-messages.ts'
@@ -118,18 +118,30 @@ export class LedgerKeeper {
     return keeper
   }
 
-  /** Changes the secret of the mesh. @throws InvalidArgument when the overlap is out of bounds */
-  async rotate(overlapMs: number): Promise<Confirmations & { readonly epoch: number; readonly until: number }> {
+  /**
+   * Changes the secret of the mesh.
+   *
+   * @param secret the new one; default a random one
+   * @throws InvalidArgument when the overlap is out of bounds
+   */
+  async rotate(
+    overlapMs: number,
+    secret?: Uint8Array,
+  ): Promise<Confirmations & { readonly epoch: number; readonly until: number }> {
+    // A root that began with a mounted secret must learn how many rotations there were, or its own would rank below them.
+    if (this.#options.files.mount !== undefined) await this.#syncNeighbours()
+    this.#closing.signal.throwIfAborted()
     const now = Date.now()
     const { discovery, identity, self } = this.#options
     const present = [...discovery.state.registry.roots()].filter((root) => this.#isMember(root))
     const by = { id: self.id, name: self.name }
-    const entry = this.ledger.rotate(overlapMs, [self.id, ...present.map(({ peerId }) => peerId)], by, identity, now)
+    const ids = [self.id, ...present.map(({ peerId }) => peerId)]
+    const entry = this.ledger.rotate(overlapMs, ids, by, identity, now, secret)
     this.#enforce([entry])
     await this.#save()
     const { epoch } = entry.rotation
     discovery.report({ type: 'rotated', epoch, by })
-    return { ...(await this.#announce()), epoch, until: now + overlapMs }
+    return { ...(await this.#announce({ rotation: entry.rotation })), epoch, until: now + overlapMs }
   }
 
   /** Bans or unbans a member. */
@@ -145,7 +157,7 @@ export class LedgerKeeper {
     this.#enforce([entry])
     await this.#save()
     this.#reportBan(entry)
-    return { ...(await this.#announce(peer)), ban: entry.ban }
+    return { ...(await this.#announce({ subject: peer })), ban: entry.ban }
   }
 
   async close(): Promise<void> {
@@ -212,7 +224,7 @@ export class LedgerKeeper {
     this.#withheldTimer = setTimeout(() => {
       if (!this.ledger.isBehind(rotation)) return
       this.#log.warn(
-        `the secret of the mesh has changed, and this actor joined too late to receive it. It will lose access when the old secret expires: ${newInvitationAdvice(this.ledger.mesh)}`,
+        `the secret of the mesh has changed, and this actor joined too late to receive it. It will lose access when the old secret expires: ${oldSecretAdvice(this.ledger.mesh)}`,
       )
     }, TOLD_WITHIN_MS)
     this.#withheldTimer.unref()
@@ -224,9 +236,10 @@ export class LedgerKeeper {
     const bans = banEntries.filter((entry) => !this.#enforced.has(entry))
     const rotations = rotation === undefined || this.#enforced.has(rotation) ? [] : [rotation]
     if (bans.length === 0 && rotations.length === 0) return false
+    const hasNewSecret = !this.ledger.isNewest(this.#options.secrets.newest)
     this.#enforce([...bans, ...rotations])
     for (const entry of bans) this.#reportBan(entry)
-    for (const entry of rotations) this.#reportRotation(entry)
+    if (hasNewSecret) for (const entry of rotations) this.#reportRotation(entry)
     void this.#syncNeighbours()
     return true
   }
@@ -262,14 +275,10 @@ export class LedgerKeeper {
     onChange({ secrets: this.ledger.secrets, banned })
   }
 
-  /**
-   * Sends this root's own change, and reports which roots may lack it.
-   *
-   * @param subject the root that is banned or unbanned, which cannot confirm that
-   */
-  async #announce(subject?: string): Promise<Confirmations> {
+  /** Sends this root's own change, and reports which roots may lack it. A ban's `subject` cannot confirm that ban. */
+  async #announce({ subject, rotation }: { subject?: string; rotation?: Rotation }): Promise<Confirmations> {
     const { discovery, files, self } = this.#options
-    const { confirmed, unconfirmed } = await this.#syncNeighbours()
+    const { confirmed, unconfirmed } = await this.#syncNeighbours(rotation)
     const { registry, dials, lost, liveness } = discovery.state
     const records = confirmed.flatMap((peer) => registry.get(peer) ?? []).sort(compareAge)
     const portals = records.map((record) => discovery.rpc.portal(targetOf(record)))
@@ -300,11 +309,13 @@ export class LedgerKeeper {
   }
 
   /** Returns the peer ids of the neighbours that have confirmed, and of those that have not. */
-  async #syncNeighbours(): Promise<{ readonly confirmed: string[]; readonly unconfirmed: string[] }> {
+  async #syncNeighbours(
+    rotation?: Rotation,
+  ): Promise<{ readonly confirmed: string[]; readonly unconfirmed: string[] }> {
     const confirmed: string[] = []
     const unconfirmed: string[] = []
     await mapConcurrently(this.#neighbours().toReversed(), MAX_TELLING, async (peer) =>
-      ((await this.#exchange.compareWith(peer)) ? confirmed : unconfirmed).push(peer),
+      ((await this.#exchange.confirm(peer, rotation)) ? confirmed : unconfirmed).push(peer),
     )
     return { confirmed, unconfirmed }
   }

@@ -182,9 +182,17 @@ export class Ledger {
    * Changes the secret.
    *
    * @param present roots that are seen at the moment, this one included
+   * @param secret the new one; default a random one
    * @throws InvalidArgument when the overlap is out of bounds
    */
-  rotate(overlapMs: number, present: Iterable<string>, by: Ban['by'], identity: Identity, now: number): SignedRotation {
+  rotate(
+    overlapMs: number,
+    present: Iterable<string>,
+    by: Ban['by'],
+    identity: Identity,
+    now: number,
+    secret: Uint8Array = new Uint8Array(randomBytes(32)),
+  ): SignedRotation {
     if (!(Number.isInteger(overlapMs) && overlapMs >= MIN_OVERLAP_MS && overlapMs <= MAX_OVERLAP_MS))
       throw new InvalidArgument(
         `the overlap of the old secret must be ${MIN_OVERLAP_MS} to ${MAX_OVERLAP_MS} ms, got ${String(overlapMs)}`,
@@ -196,7 +204,7 @@ export class Ledger {
       at: Math.max(now, (this.#rotation?.rotation.at ?? 0) + 1),
       overlapMs,
       by,
-      secret: new Uint8Array(randomBytes(32)),
+      secret,
       ancestors: this.#secretIds().slice(0, MAX_ANCESTORS),
       roster,
     }
@@ -208,7 +216,9 @@ export class Ledger {
   /**
    * Merges a rotation received from a peer.
    *
-   * The sender must know the newest secret or be on its roster. The rotation must do one of the following:
+   * One that leads to the newest secret is only recorded. That happens where a mount has delivered the secret first.
+   *
+   * Otherwise the sender must know the newest secret or be on its roster, and the rotation must do one of the following:
    * - Replace the newest secret.
    * - Descend from it, and come from a peer that knows it. The missed rotations cannot be verified, but such a peer
    *   could rotate the secret anyway.
@@ -220,17 +230,13 @@ export class Ledger {
     const { rotation } = signed
     if (!this.isBehind(rotation)) return 'known'
     if (this.banOf(rotation.by.id) !== undefined || this.banOf(from.id) !== undefined) return 'refused'
-    if (!chosen && !from.hasNewest && !this.#roster.has(from.id)) return 'refused'
-    if (!replaces(signed, this.#secret)) {
-      const former = this.#former.some(({ secret }) => replaces(signed, secret))
-      const missed = from.hasNewest && rotation.ancestors.includes(secretIdOf(this.#secret))
-      const mayReplace = former
-        ? this.#roster.has(rotation.by.id)
-        : missed || (chosen && this.#secretIds().some((id) => rotation.ancestors.includes(id)))
-      if (!mayReplace) return 'refused'
-    }
+    if (!this.isNewest(rotation.secret) && !this.#mayReplace(signed, from, chosen)) return 'refused'
     this.#adopt(signed, now)
     return 'taken'
+  }
+
+  isNewest(secret: Uint8Array): boolean {
+    return Buffer.from(secret).equals(this.#secret)
   }
 
   /** Whether a peer may receive the newest secret. */
@@ -258,6 +264,15 @@ export class Ledger {
     return true
   }
 
+  #mayReplace(signed: SignedRotation, from: LedgerPeer, chosen: boolean): boolean {
+    const { by, ancestors } = signed.rotation
+    if (!chosen && !from.hasNewest && !this.#roster.has(from.id)) return false
+    if (replaces(signed, this.#secret)) return true
+    if (this.#former.some(({ secret }) => replaces(signed, secret))) return this.#roster.has(by.id)
+    if (from.hasNewest && ancestors.includes(secretIdOf(this.#secret))) return true
+    return chosen && this.#secretIds().some((id) => ancestors.includes(id))
+  }
+
   /**
    * Whether this root saw a peer before the last rotation. The author's clock may be ahead, so the sighting must also
    * precede the rotation's arrival here.
@@ -277,13 +292,14 @@ export class Ledger {
 
   #adopt(signed: SignedRotation, now: number): void {
     const { secret, overlapMs, roster } = signed.rotation
+    this.#rotation = signed
+    this.#roster = new Set(roster)
+    if (this.isNewest(secret)) return
     this.#former = [{ secret: this.#secret, replacedAt: now, until: now + overlapMs }, ...this.#former].slice(
       0,
       MAX_FORMER_SECRETS,
     )
     this.#secret = secret
-    this.#rotation = signed
-    this.#roster = new Set(roster)
     // A peer first seen after the rotation may know only the old secret. It is added again once it proves the new one.
     for (const [peer, { since }] of this.#known)
       if (since >= Math.min(signed.rotation.at, now) && !this.#roster.has(peer)) this.#known.delete(peer)

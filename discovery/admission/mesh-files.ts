@@ -20,6 +20,7 @@ import {
   storedGuestInvitation,
 } from './membership.ts'
 import { type MeshPaths, meshPaths } from './mesh-paths.ts'
+import { MountedSecret } from './mounted-secret.ts'
 import {
   clearTemporaryFiles,
   howToWrite,
@@ -32,8 +33,8 @@ import {
 import { openRendezvousFolder } from '../rendezvous/rendezvous-directory.ts'
 import { rendezvousLimits } from '../rendezvous/rendezvous-entry.ts'
 import { type Entry, Rendezvous } from '../rendezvous/rendezvous.ts'
-import { createRuntimeSecret, readGivenSecret, SECRET_BYTES, updateRuntimeSecret } from './secret-file.ts'
-import { belongsTo, nameInUse, onlyAGuest, readRuntimeLedger, readStoredMesh, type StoredMesh } from './stored-mesh.ts'
+import { createRuntimeSecret, SECRET_BYTES, updateRuntimeSecret } from './secret-file.ts'
+import { nameInUse, onlyAGuest, readRuntimeLedger, readStoredMesh, type StoredMesh } from './stored-mesh.ts'
 
 /** Milliseconds after which the list of running programs of another boot or host is removed. */
 const STALE_RUNNING_MS = 24 * 3_600_000
@@ -50,6 +51,8 @@ export function takeNewSecret({ ledger }: MeshFiles): boolean {
 export interface MeshFiles {
   readonly rendezvous: Rendezvous
   readonly ledger: Ledger
+  /** The file in GREENROOM_SECRET_FILE, if that is set. */
+  readonly mount?: MountedSecret | undefined
   readonly invitations: InvitationIssuer
   /** The file of the addresses of its roots on other machines. */
   readonly addresses: string
@@ -77,19 +80,19 @@ export interface MeshFiles {
  */
 export async function openMesh(mesh: string, newSecret?: Uint8Array): Promise<MeshFiles> {
   const paths = meshPaths(mesh)
-  const files = await openOrFound(paths, newSecret)
+  const mount = await MountedSecret.open(paths)
+  await openRendezvousFolder(paths.runtime)
+  const isSettled = await mount?.reconcile()
+  const files = await openOrFound(paths, mount?.secret, newSecret)
+  if (isSettled === true) await mount?.remember()
   await keepFoundingOfOthers(paths)
-  return files
+  return { ...files, mount }
 }
 
-async function openOrFound(paths: MeshPaths, newSecret: Uint8Array | undefined): Promise<MeshFiles> {
+async function openOrFound(paths: MeshPaths, given?: Uint8Array, newSecret?: Uint8Array): Promise<MeshFiles> {
   const { mesh } = paths
-  const given = await readGivenSecret()
-  await openRendezvousFolder(paths.runtime)
   let stored = await readStoredMesh(paths)
-  if (given !== undefined && stored.ledger !== undefined)
-    if (stored.hasConflict || !belongsTo(stored.ledger, stored.membership, given)) throw nameInUse(paths)
-  const first = given ?? stored.ledger?.newest ?? newSecret ?? randomBytes(SECRET_BYTES)
+  const first = stored.ledger?.newest ?? given ?? newSecret ?? randomBytes(SECRET_BYTES)
   if (given === undefined && stored.ledger === undefined) unusedSecrets.add(secretIdOf(first))
   if (stored.membership === undefined) {
     // Founding a mesh of that name would hide the real one.

@@ -1,6 +1,6 @@
 import { constants } from 'node:fs'
 import { access, lstat, readFile, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { decodeLoosely } from '../../node/input/decode-text.ts'
 import { readEnv } from '../../node/input/environment.ts'
@@ -11,10 +11,15 @@ import { isDenied, readOrCreate, readPrivateFile, replacePrivateFile } from '../
 export const SECRET_BYTES = 32
 const MAX_SECRET_FILE_BYTES = 1024
 
-/** The secret in the file that GREENROOM_SECRET_FILE names, if it is set. */
-export async function readGivenSecret(): Promise<Uint8Array | undefined> {
+/** The file that GREENROOM_SECRET_FILE names, if it is set. */
+export function givenSecretFile(): string | undefined {
   const path = readEnv('GREENROOM_SECRET_FILE')
-  return path ? await readMounted(path) : undefined
+  return path ? resolve(path) : undefined
+}
+
+export async function readGivenSecret(): Promise<Uint8Array | undefined> {
+  const path = givenSecretFile()
+  return path === undefined ? undefined : await readMounted(path)
 }
 
 /** Reads the `secret` in a mesh's runtime folder. The caller has checked that the folder is private. */
@@ -50,7 +55,7 @@ async function kindOf(path: string): Promise<'missing' | 'own' | 'mounted'> {
  * Kubernetes and Docker mount secrets through symbolic links, owned by the superuser and readable by the whole
  * container.
  */
-async function readMounted(path: string): Promise<Uint8Array> {
+export async function readMounted(path: string): Promise<Uint8Array> {
   const unreadable = (cause: unknown): never => {
     throw new GreenroomError(
       'RENDEZVOUS_UNUSABLE',

@@ -1,5 +1,6 @@
 import { dirname, join } from 'node:path'
 import { GreenroomError } from '../../node/errors/errors.ts'
+import { Rendezvous } from '../rendezvous/rendezvous.ts'
 import { mergeLedger, readLedger } from './ledger-file.ts'
 import { type Ledger, newLedger } from './ledger.ts'
 import { beganWith, isFounder, type Membership, readMembership } from './membership.ts'
@@ -63,6 +64,16 @@ export async function rendezvousFolders(paths: MeshPaths): Promise<string[]> {
   const stored = await readStoredMesh(paths).catch(() => undefined)
   const isApart = stored?.hasConflict === true && (stored.membership === undefined || isFounder(stored.membership))
   return isApart ? [paths.runtime] : [...new Set([paths.runtime, ...(stored?.copies ?? []), paths.running])]
+}
+
+/** Whether a root of the mesh runs on this machine. */
+export async function hasRunningRoots(paths: MeshPaths): Promise<boolean> {
+  const rendezvous = new Rendezvous(paths.runtime, { mirrors: await rendezvousFolders(paths) })
+  try {
+    return (await rendezvous.entries()).length > 0
+  } finally {
+    await rendezvous.close()
+  }
 }
 
 /** Whether a secret is the current one of a mesh or an earlier one. */

@@ -39,7 +39,7 @@ export async function keepHasMet(paths: readonly string[], hasMet: boolean): Pro
   else for (const path of paths) await writeLine([path], 'no')
 }
 
-async function readLine(path: string): Promise<string> {
+export async function readLine(path: string): Promise<string> {
   try {
     return new TextDecoder().decode(await readPrivateFile(path, MAX_KEPT_VALUE_BYTES)).trim()
   } catch (error) {
@@ -49,7 +49,7 @@ async function readLine(path: string): Promise<string> {
 }
 
 /** Writes the first of the files that can be written. */
-async function writeLine([path, ...others]: readonly string[], line: string): Promise<void> {
+export async function writeLine([path, ...others]: readonly string[], line: string): Promise<void> {
   if (path === undefined) return
   try {
     await replacePrivateFile(path, `${line}\n`)

@@ -39,6 +39,7 @@ export class SeedWatch {
   #addresses: readonly string[] | undefined
   #rounds = 0
   #hasWarned = false
+  #wasAccepted = false
   #timer: NodeJS.Timeout | undefined
 
   constructor(options: SeedWatchOptions) {
@@ -59,6 +60,11 @@ export class SeedWatch {
     return missing.length === 0 || 2 * missing.length < this.#addresses.length
   }
 
+  /** Whether at least half of the roots that answer have refused this one's secret, in every round since its start. */
+  get isRefused(): boolean {
+    return !this.#wasAccepted && this.#strange.size > 0 && this.#strange.size >= this.#found.size
+  }
+
   close(): void {
     this.#closing.abort(new Error('the actor is shutting down'))
     clearTimeout(this.#timer)
@@ -69,6 +75,7 @@ export class SeedWatch {
     const addresses = await this.#resolve()
     this.#addresses = addresses ?? this.#addresses
     if (addresses !== undefined) await this.#dialAll(addresses)
+    this.#wasAccepted = !this.isRefused
     if (this.#closing.signal.aborted) return
     // The first rounds come quickly, because roots that start together may be missing from the name at first.
     const { joinRetry, lostRetry } = state.profile
@@ -113,7 +120,8 @@ export class SeedWatch {
     } catch (error) {
       const why = describeSeedFailure(error)
       const strange = isSecretRefused(error) ? (this.#strange.get(address) ?? 0) + 1 : 0
-      this.#strange.set(address, strange)
+      if (strange === 0) this.#strange.delete(address)
+      else this.#strange.set(address, strange)
       if (isForeignPeer(error)) this.#warnOnce(`cannot join through ${address}: ${why}`)
       // A root that is exiting fails one handshake too.
       else if (strange === 2 && !this.#closing.signal.aborted) this.#log.warn(`cannot join through ${address}: ${why}`)

@@ -4,6 +4,8 @@ FROM node:26-slim
 COPY greenroom-*.tgz /tmp/
 # With pg, `greenroom entities` can open a PostgreSQL store.
 RUN npm install --global /tmp/greenroom-*.tgz pg
+# Without this, each new container would link and compile greenroom again.
+RUN greenroom warm
 RUN install -d -m 0700 -o node -g node /var/lib/greenroom
 # Holds the secret, the identity, the code cache, the deployments and their files.
 VOLUME /var/lib/greenroom

@@ -29,7 +29,7 @@ services:
     hostname: beta
     environment:
       # Finds alpha again when both containers have new addresses.
-      GREENROOM_JOIN: /dns4/alpha/tcp/4001
+      GREENROOM_JOIN: alpha:4001
     volumes:
       - beta:/var/lib/greenroom
     ports:

@@ -20,6 +20,7 @@ kind: Service
 metadata:
   name: web
 spec:
+  # Every ready host gets requests, so deploy with --keep all.
   selector:
     app: host
   ports:
@@ -34,7 +35,7 @@ metadata:
 spec:
   serviceName: hosts
   replicas: 3
-  # No pod is ready before the first deploy, so none may wait for another.
+  # The pods of a first start need not wait for each other.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -64,6 +65,7 @@ spec:
       containers:
         - name: host
           image: greenroom-host
+          args: [greenroom, up, --allow-code, --tag, web, --metrics, '[::]:9464']
           env:
             - name: XDG_RUNTIME_DIR
               value: /var/lib/greenroom/run
@@ -72,7 +74,7 @@ spec:
             - name: GREENROOM_SECRET_FILE
               value: /run/secrets/studio/secret
             - name: GREENROOM_JOIN
-              value: /dns4/hosts/tcp/4001
+              value: hosts:4001
           # Variables for every deployment, such as GREENROOM_STORE.
           envFrom:
             - secretRef:
@@ -81,18 +83,22 @@ spec:
           ports:
             - containerPort: 4001
             - containerPort: 3000
-          # The port is open while the application runs here, also during its rollouts.
+            - containerPort: 9464
+          # Allows two minutes for a start on a busy node.
+          startupProbe:
+            httpGet: { path: /healthz, port: 9464 }
+            periodSeconds: 2
+            failureThreshold: 60
+          # Passes once the root has joined and serves its deployments, and fails while it drains.
           readinessProbe:
-            tcpSocket:
-              port: 3000
-            periodSeconds: 5
-          # Asks only this container, so an outage of other pods restarts nothing.
+            httpGet: { path: /readyz, port: 9464 }
+            periodSeconds: 2
+            timeoutSeconds: 5
+          # Asks only this process, so an outage of other pods restarts nothing.
           livenessProbe:
-            exec:
-              command: [greenroom, health, --no-wait]
-            initialDelaySeconds: 30
-            periodSeconds: 30
-            timeoutSeconds: 15
+            httpGet: { path: /healthz, port: 9464 }
+            timeoutSeconds: 5
+            failureThreshold: 6
           lifecycle:
             # SIGTERM closes the port at once. The service must have dropped this pod by then.
             preStop:

@@ -9,8 +9,9 @@ import type { EndpointAddress } from '../../telemetry/endpoint.ts'
 
 export interface MetricsFeatureOptions {
   /**
-   * The address of a Prometheus endpoint for this tree; default none. `:9464` listens on loopback only, `0.0.0.0:9464`
-   * on all interfaces. Port 0 picks a free port.
+   * The address that serves this tree's `/metrics` for Prometheus, and the probes `/healthz` and `/readyz`; default none.
+   * `:9464` listens on loopback only, `0.0.0.0:9464` on all IPv4 interfaces, and `[::]:9464` on all interfaces. Port 0
+   * picks a free port.
    */
   readonly metrics?: string
 }

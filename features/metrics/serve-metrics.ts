@@ -8,8 +8,9 @@ import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { VITALS } from '../../nursery/events/builtins.ts'
 import { readVitalsOf } from '../../nursery/inspect/read-vitals.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
+import { type FeatureHooks, featuresOf } from '../../nursery/runtime/feature.ts'
 import { Handover } from '../../nursery/runtime/handover.ts'
+import { whyNotReady } from '../../nursery/runtime/readiness.ts'
 import type { Teardown } from '../../nursery/runtime/teardown.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import type { EndpointAddress } from '../../telemetry/endpoint.ts'
@@ -23,7 +24,7 @@ const SCRAPE_MS = 5_000
 const ASKED_AT_ONCE = 16
 
 /**
- * Serves the metrics of a root and its tree for Prometheus. Scrapes wait until the root has joined.
+ * Serves the metrics of a root and its tree for Prometheus, and its probes. Scrapes wait until the root has joined.
  *
  * @throws GreenroomError `METRICS_ADDRESS` when the address cannot be bound
  */
@@ -45,23 +46,33 @@ export async function metrics(
   // `serveText` reports an unknown host.
   const { address: ip } = await lookup(address.host).catch(() => ({ address: address.host }))
   const handover = address.port === 0 ? undefined : await Handover.take(`${ip}:${address.port}`, teardown, { scope })
-  const endpoint = await serveText(address, async () => {
+  const readMetrics = async (): Promise<string> => {
     const runtime = await up.promise
     const { readings, silent } = await readTreeOf(runtime)
     const bounded = functions.apply(readings, (id) => runtime.discovery.state.registry.get(id) !== undefined)
     return `${prometheusText(bounded, silent)}${await libp2p.read()}`
-  })
-
+  }
+  let joined: ActorRuntime | undefined
+  const endpoint = await serveText(address, readMetrics, async () => await probeReadiness(joined))
   teardown.add(() => endpoint.close())
   return {
     network: { metrics: libp2p.component },
     actor: { metricsUrl: endpoint.url },
     afterJoin(runtime) {
+      joined = runtime
       up.resolve(runtime)
       runtime.atEnd(() => endpoint.close())
       handover?.offer(runtime, () => endpoint.close())
     },
   }
+}
+
+/** Returns why the root is not ready; undefined if it is. */
+async function probeReadiness(runtime: ActorRuntime | undefined): Promise<string | undefined> {
+  if (runtime === undefined) return 'it has not joined yet'
+  let why = whyNotReady(runtime)
+  for (const feature of featuresOf(runtime)) why ??= await runtime.scope.run(() => feature.whyNotServing?.(runtime))
+  return why
 }
 
 /** The vitals of a root and its descendants. */

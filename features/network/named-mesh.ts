@@ -1,5 +1,6 @@
 import { type Access, LedgerKeeper } from '../../discovery/admission/ledger-keeper.ts'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
+import { OVERLAP_MS } from '../../discovery/admission/rotation.ts'
 import { AddressBook } from '../../discovery/seeds/address-book.ts'
 import {
   expectSeeds,
@@ -35,6 +36,8 @@ export function namedMesh(files: MeshFiles): FeatureHooks {
         onChange,
       })
       runtime.atEnd(() => keeper.close())
+      const { mount, ledger } = files
+      if (mount !== undefined) runtime.atEnd(mount.follow(ledger, (secret) => keeper.rotate(OVERLAP_MS, secret)))
       const book = await AddressBook.open({ path: files.addresses, discovery, rendezvous: files.rendezvous })
       runtime.atEnd(() => book.close())
       runtime.atEnd(redialKnownRoots({ network, discovery, book }))

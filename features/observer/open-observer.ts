@@ -1,6 +1,6 @@
 import { isOtherMember, isSecretRefused } from '../../discovery/shell/dial-outcome.ts'
 import { FOREIGN_PEER, isForeignPeer } from '../../discovery/shell/foreign-peer.ts'
-import { newInvitationAdvice } from '../../discovery/admission/join-requests.ts'
+import { oldSecretAdvice } from '../../discovery/admission/join-requests.ts'
 import { addToAddressBook, type KeptRoot, readKeptSeeds } from '../../discovery/seeds/address-book.ts'
 import { identifyRoots } from '../../discovery/seeds/identify-roots.ts'
 import { endpointsOf } from '../../discovery/seeds/redial-known-roots.ts'
@@ -222,7 +222,7 @@ async function findGate(
   const { root: successor } = await firstToAnswer(await identify([...taken]), reach)
   if (successor !== undefined) return successor
   if (!failures.some(isSecretRefused)) throw unreachable(mesh, roots, failures[0])
-  const message = `mesh '${mesh}' cannot be reached from here: the mesh secret has changed and this machine has an old one: ${newInvitationAdvice(mesh)}`
+  const message = `mesh '${mesh}' cannot be reached from here: the mesh secret has changed and this machine has an old one: ${oldSecretAdvice(mesh)}`
   throw withRootsTried(new GreenroomError('SECRET_CHANGED', message, { cause: failures.find(isSecretRefused) }), roots)
 }
 

@@ -2,7 +2,7 @@ import { isIP, isIPv6 } from 'node:net'
 import { resolve } from 'node:path'
 import { isMultiaddr } from '@multiformats/multiaddr'
 import { InvalidArgument } from '../errors/errors.ts'
-import { outwardIps } from './connections/local-interfaces.ts'
+import { localInterfaces, outwardIps } from './connections/local-interfaces.ts'
 import { showGiven } from '../input/read-options.ts'
 import { unquote } from '../input/unquote.ts'
 import { SP_SUFFIX } from './transports/transport-addresses.ts'
@@ -18,9 +18,9 @@ const SCHEMES = new Map<string, { readonly suffix: string; readonly httpPort?: n
   ['sp+tcp', { suffix: SP_SUFFIX }],
 ])
 
-/** IPv6 is used only on a machine without IPv4. */
 const DEFAULT_HOSTS: Readonly<Record<AddressUse, () => readonly string[]>> = {
-  listen: () => (outwardIps().some(isIPv6) ? ['0.0.0.0', '::'] : ['0.0.0.0']),
+  // A system with IPv6 has at least `::1`, and may get its other addresses later.
+  listen: () => (localInterfaces().keys().some(isIPv6) ? ['0.0.0.0', '::'] : ['0.0.0.0']),
   dial: () => ['127.0.0.1'],
   announce: () => {
     const outward = outwardIps()
@@ -42,13 +42,21 @@ export function splitHostPort(text: string): { readonly host: string; readonly p
  */
 export function readAddresses(value: unknown, path: string, use: AddressUse): string[] {
   const entries: readonly unknown[] = Array.isArray(value) ? value : [value]
-  return entries.flatMap((entry) => {
+  const read = entries.map((entry) => {
     if (isMultiaddr(entry)) return [entry.toString()]
     if (typeof entry === 'string') return toMultiaddrs(unquote(entry), use)
     throw new InvalidArgument(
       `${path} takes addresses as strings, such as 'host:4001' or ':4001', got ${showGiven(entry)}`,
     )
   })
+  return use === 'listen' ? withoutClashes(read) : read.flat()
+}
+
+/** `:port` leaves IPv6 to an entry that names an IPv6 address with that port, because both could not be opened. */
+function withoutClashes(entries: readonly string[][]): string[] {
+  const portOf = (address = ''): string | undefined => /^\/ip6\/[^/]+\/tcp\/(\d+)/.exec(address)?.[1]
+  const named = new Set(entries.map(([address]) => portOf(address)))
+  return entries.flatMap((addresses) => (named.has(portOf(addresses[1])) ? addresses.slice(0, 1) : addresses))
 }
 
 function toMultiaddrs(text: string, use: AddressUse): string[] {

@@ -4,6 +4,7 @@ import type { Cancelled } from '../../node/errors/errors.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { MESH_OPTIONS, type MeshOptions } from './mesh-options.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { whyNotReady } from '../../nursery/runtime/readiness.ts'
 import { ignoreUnhandledCancellations } from '../../node/scopes/unhandled-cancels.ts'
 import { loadRootConfig } from './root-config.ts'
 import { startRoot } from './start-root.ts'
@@ -12,6 +13,23 @@ import { joinedActors } from '../../rpc/functions/intercept.ts'
 /** An actor that is embedded in a service. Disposing of it calls {@link leave}. */
 export interface JoinedMesh extends AsyncDisposable {
   readonly actor: Actor
+  /** True until the actor stops, also during a drain. It is for a liveness probe, as `/healthz` of the option `metrics` is. */
+  readonly isAlive: boolean
+  /**
+   * Whether the actor has joined, and has not begun to drain or leave. It is for a readiness probe, as `/readyz` is.
+   *
+   * A root that started alone is ready, because it may be the first. One that the roots behind a name in `join` refuse
+   * for its secret is not, until they accept it. A partition does not change the value.
+   *
+   * @example
+   * ```ts
+   * import { createServer } from 'node:http'
+   *
+   * const mesh = await joinMesh({ mesh: 'studio' })
+   * createServer((_request, response) => response.writeHead(mesh.isReady ? 200 : 503).end()).listen(3000)
+   * ```
+   */
+  readonly isReady: boolean
   /**
    * Connects to roots that the application has found, for example in Consul. It takes what the option `join` takes: an
    * address, a list of them, or an invitation. Both sides need the same `mesh` and secret.
@@ -86,7 +104,19 @@ export async function joinMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
     const { connectMesh } = await import('../../features/joining/connect-mesh.ts')
     await connectMesh(runtime, config.features.guest, join)
   }
-  return { actor, connect, leave, left: left.promise, [Symbol.asyncDispose]: leave }
+  return {
+    actor,
+    get isAlive() {
+      return !scope.cancelled
+    },
+    get isReady() {
+      return joinedActors.has(actor) && whyNotReady(runtime) === undefined
+    },
+    connect,
+    leave,
+    left: left.promise,
+    [Symbol.asyncDispose]: leave,
+  }
 }
 
 /** The stop cancels whatever served calls have left behind, such as a sleep. That must not end the service's process. */

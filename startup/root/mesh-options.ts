@@ -51,7 +51,7 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
   /** `kept` reuses one peer id at every start with this `name` and `mesh`; default `fresh`. */
   readonly identity?: 'fresh' | 'kept'
   /**
-   * Addresses to listen on: multiaddrs, `host:port`, or `:port` for all IPv4 interfaces. Default a free loopback port,
+   * Addresses to listen on: multiaddrs, `host:port`, or `:port` for all interfaces, IPv4 and IPv6. Default a free loopback port,
    * and an abstract socket on Linux. Without `listen`, `announce` and `relay`, other machines reach this root through
    * the port of `greenroom up`, whenever that runs on this machine.
    *

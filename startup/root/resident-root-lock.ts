@@ -1,7 +1,10 @@
+import { once } from 'node:events'
+import { createServer, type Server } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { isDenied } from '../../node/files/private-files.ts'
+import { codeOf, isDenied } from '../../node/files/private-files.ts'
 import { lockForProcess, type LockHolder, lockHolder, type ProcessLock } from '../../node/files/process-lock.ts'
+import { MAX_PATH_BYTES, removeIfStale } from '../../node/files/socket-files.ts'
 import { RESCAN_MS } from '../../discovery/rendezvous/rendezvous.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { isRunning, stopProcess } from '../../node/system/platform.ts'
@@ -10,6 +13,7 @@ import { isRunning, stopProcess } from '../../node/system/platform.ts'
 const END_MS = 5_000
 const POLL_MS = 20
 const LOCK_FILE = 'host-peer.json'
+const LOCK_SOCKET = 'up.sock'
 
 /**
  * Marks this process as the resident root in each rendezvous folder, and again whenever a cleaner removes a mark.
@@ -18,6 +22,7 @@ const LOCK_FILE = 'host-peer.json'
  * @throws GreenroomError `ALREADY_UP`
  */
 export async function lockResidentRoot(mesh: string, folders: readonly string[]): Promise<() => Promise<void>> {
+  const socket = await lockAgainstContainers(mesh, folders)
   const locks = new Map<string, ProcessLock>()
   const acquire = async (): Promise<void> => {
     // The last folder is common to all runtime directories, so it decides a race.
@@ -34,6 +39,7 @@ export async function lockResidentRoot(mesh: string, folders: readonly string[])
   const release = async (): Promise<void> => {
     for (const lock of locks.values()) await lock.release()
     locks.clear()
+    socket?.close()
   }
   try {
     await acquire()
@@ -55,6 +61,31 @@ export async function lockResidentRoot(mesh: string, folders: readonly string[])
     await renewing
     await release()
   }
+}
+
+/**
+ * Listens on a socket in the runtime folder. A pid means nothing in another container that shares the folder, but the
+ * socket answers there too, for as long as this process lives.
+ *
+ * @throws GreenroomError `ALREADY_UP`
+ */
+async function lockAgainstContainers(mesh: string, folders: readonly string[]): Promise<Server | undefined> {
+  const path = join(folders[0]!, LOCK_SOCKET)
+  if (process.platform !== 'linux' || Buffer.byteLength(path) > MAX_PATH_BYTES) return undefined
+  await removeIfStale(path)
+  // A failed accept, as when descriptors run out, must not end the process.
+  const server = createServer((probe) => probe.destroy()).on('error', () => {})
+  try {
+    await once(server.listen({ path, exclusive: true }).unref(), 'listening')
+    return server
+  } catch (error) {
+    // Where the folder can hold no socket, the pid must do.
+    if (codeOf(error) !== 'EADDRINUSE') return undefined
+  }
+  const holder = await residentRootIn(folders)
+  if (holder !== undefined) throw alreadyUp(holder.pid, mesh)
+  const what = `another process or container with ${folders[0]} is the resident root of mesh '${mesh}' already`
+  throw new GreenroomError('ALREADY_UP', `${what}: stop it, or give each container its own volume`)
 }
 
 export function alreadyUp(pid: number, mesh: string): GreenroomError {

@@ -3,7 +3,7 @@ import { request } from 'node:http'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { redirectLogs } from '../../node/actor/log.ts'
-import { type MetricsEndpoint, serveText } from '../../telemetry/endpoint.ts'
+import { type EndpointAddress, type MetricsEndpoint, serveText } from '../../telemetry/endpoint.ts'
 import { readEndpointAddress } from '../../features/metrics/feature.ts'
 import { eventually } from '../support/eventually.ts'
 import { failureOf } from '../support/failure-of.ts'
@@ -15,6 +15,9 @@ afterEach(async () => {
 })
 
 const LOCAL = { host: '127.0.0.1', port: 0 }
+
+const serve = async (address: EndpointAddress, read: () => Promise<string>): Promise<MetricsEndpoint> =>
+  await serveText(address, read, async () => await Promise.resolve(undefined))
 
 /** What is answered to a request that a browser or a scraper may make. */
 async function ask(path: string, method = 'GET', host?: string): Promise<{ status: number; text: string }> {
@@ -52,12 +55,15 @@ test.each(['', '9464', ':', ':x', ':70000', 'a b:1', 'http://localhost:9464', ':
 )
 
 // Security: Read the metrics endpoint
-test('serves only /metrics, and only for a local Host header', async () => {
-  endpoint = await serveText(LOCAL, async () => await Promise.resolve('a 1\n'))
+test('serves only its own paths, and only for a local Host header', async () => {
+  endpoint = await serve(LOCAL, async () => await Promise.resolve('a 1\n'))
   expect(endpoint.url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/metrics$/)
   expect(await ask('/metrics')).toEqual({ status: 200, text: 'a 1\n' })
   expect(await ask('/metrics?x=1', 'HEAD')).toEqual({ status: 200, text: '' })
   expect(await ask('/metrics', 'GET', 'localhost:1')).toMatchObject({ status: 200 })
+  expect(await ask('/healthz')).toEqual({ status: 200, text: 'ok\n' })
+  expect(await ask('/readyz', 'POST')).toMatchObject({ status: 405 })
+  expect(await ask('/readyz', 'GET', 'evil.example')).toMatchObject({ status: 403 })
   expect(await ask('/')).toMatchObject({ status: 404 })
   expect(await ask('/metrics/../secret')).toMatchObject({ status: 404 })
   expect(await ask('/metrics', 'POST')).toMatchObject({ status: 405 })
@@ -68,7 +74,7 @@ test('serves only /metrics, and only for a local Host header', async () => {
 test('concurrent scrapes share one reading', async () => {
   let readings = 0
   const go = Promise.withResolvers<void>()
-  endpoint = await serveText(LOCAL, async () => {
+  endpoint = await serve(LOCAL, async () => {
     readings += 1
     await go.promise
     return 'a 1\n'
@@ -87,7 +93,7 @@ test('concurrent scrapes share one reading', async () => {
 test('a failed reading gives an error response without details', async () => {
   const undo = redirectLogs(() => {})
   try {
-    endpoint = await serveText(LOCAL, async () => await Promise.reject(new Error('a secret')))
+    endpoint = await serve(LOCAL, async () => await Promise.reject(new Error('a secret')))
     expect(await ask('/metrics')).toEqual({ status: 500, text: 'metrics could not be read\n' })
   } finally {
     undo()
@@ -95,9 +101,9 @@ test('a failed reading gives an error response without details', async () => {
 })
 
 test('a port in use is refused, with what to do', async () => {
-  endpoint = await serveText(LOCAL, async () => await Promise.resolve(''))
+  endpoint = await serve(LOCAL, async () => await Promise.resolve(''))
   const port = Number(new URL(endpoint.url).port)
-  const error = await failureOf(serveText({ host: '127.0.0.1', port }, async () => await Promise.resolve('')))
+  const error = await failureOf(serve({ host: '127.0.0.1', port }, async () => await Promise.resolve('')))
   expect(error).toBeInstanceOf(GreenroomError)
   expect(error).toMatchObject({
     code: 'METRICS_ADDRESS',
@@ -106,7 +112,7 @@ test('a port in use is refused, with what to do', async () => {
 })
 
 test('closes at once while a scrape is pending', async () => {
-  endpoint = await serveText(LOCAL, async () => await new Promise(() => {}))
+  endpoint = await serve(LOCAL, async () => await new Promise(() => {}))
   const asked = failureOf(ask('/metrics'))
   await new Promise((resolve) => setTimeout(resolve, 50))
   await endpoint.close()

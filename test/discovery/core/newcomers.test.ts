@@ -58,7 +58,7 @@ class Root implements AsyncDisposable {
   }
 
   async compareWith(other: Root): Promise<boolean> {
-    return await this.#exchange.compareWith(other.id)
+    return await this.#exchange.confirm(other.id)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
