@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { findBootFile } from '../../nursery/process/child-entry.ts'
+import type { MembershipOptions } from '../declare/membership.ts'
 import { CommandError, EXIT } from '../kit/command-error.ts'
 import { openOutput } from '../kit/output/output.ts'
 
@@ -31,7 +32,7 @@ await mesh.leave()
  *
  * @throws CommandError `NOT_WARMED`
  */
-export async function warm(): Promise<void> {
+export async function warm({ json }: MembershipOptions['warm']): Promise<void> {
   const boot = await findBootFile()
   if (boot === undefined) throw notWarmed('greenroom is patched, or GREENROOM_BOOT is set, so it uses no cache')
   const home = await mkdtemp(join(tmpdir(), 'greenroom-warm-'))
@@ -43,7 +44,9 @@ export async function warm(): Promise<void> {
   } finally {
     await rm(home, { recursive: true, force: true })
   }
-  await openOutput(false).line(`the caches are filled for Node ${process.versions.node} and its present options`)
+  const { node } = process.versions
+  if (json === true) await openOutput(true).document({ node })
+  else await openOutput(false).line(`the caches are filled for Node ${node} and its present options`)
 }
 
 async function runSamples(library: string, home: string): Promise<void> {

@@ -56,7 +56,7 @@ function declare(declaration: Declaration) {
         'sudo greenroom uninstall',
       ])
       .option('--dry-run', 'prints what it would do'),
-    warm: declaration.plain('warm', 'fills the caches that speed up a start; for the build of an image', [
+    warm: declaration.sub('warm', 'fills the caches that speed up a start; for the build of an image', [
       'greenroom warm',
       'node_modules/.bin/greenroom warm',
     ]),

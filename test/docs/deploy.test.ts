@@ -10,7 +10,12 @@ import { readSources } from './sources.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 const files = globSync(
-  ['docs/operations/{hosts,checklist,troubleshooting,deploying,rollouts}.md', 'docs/recipes/*', 'examples/deploy/*'],
+  [
+    'docs/operations/{hosts,checklist,troubleshooting,deploying,rollouts}.md',
+    'docs/guides/kubernetes.md',
+    'docs/recipes/*',
+    'examples/{deploy,kubernetes}/*',
+  ],
   { cwd: root },
 )
 const texts = new Map(files.map((file) => [file, readFileSync(join(root, file), 'utf8')]))
@@ -90,13 +95,16 @@ describe('the recipes for real machines', () => {
     expect(families.split(' ').toSorted()).toEqual(['AF_INET', 'AF_INET6', 'AF_NETLINK', 'AF_UNIX'])
   })
 
-  test.runIf(isThere('kubectl'))('have a manifest that Kubernetes’ tool takes', () => {
+  test.runIf(isThere('kubectl')).each([
+    ['deploy/kubernetes.yaml', ['Service', 'Service', 'StatefulSet']],
+    ['kubernetes/shop.yaml', ['Deployment', 'PodDisruptionBudget', 'Service', 'Service']],
+  ])('have a manifest %s that Kubernetes’ tool takes', (file, kinds) => {
     const directory = mkdtempSync(join(tmpdir(), 'greenroom-manifest-'))
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
-    writeFileSync(join(directory, 'kubernetes.yaml'), texts.get('examples/deploy/kubernetes.yaml')!)
+    writeFileSync(join(directory, 'kubernetes.yaml'), texts.get(`examples/${file}`)!)
     writeFileSync(join(directory, 'kustomization.yaml'), 'resources: [kubernetes.yaml]\n')
     const { status, stdout, stderr } = spawnSync('kubectl', ['kustomize', directory], { encoding: 'utf8' })
     expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
-    expect(stdout.match(/^kind: \w+$/gm)).toEqual(['kind: Service', 'kind: Service', 'kind: StatefulSet'])
+    expect(stdout.match(/(?<=^kind: )\w+$/gm)?.toSorted()).toEqual(kinds)
   })
 })

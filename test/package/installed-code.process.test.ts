@@ -1,5 +1,15 @@
 // What runs from the installed package is what is in its files, and tools can see it.
-import { chmodSync, globSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  globSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Profiler } from 'node:inspector'
@@ -93,4 +103,31 @@ test.skipIf(process.platform === 'win32')('a cache that other users can write is
     const source = await node('-e', "import('greenroom')").finally(() => chmodSync(folder, mode))
     expect(source).toBe('package\n')
   }
+})
+
+test('after `greenroom warm`, a program and its actors find their code linked and compiled', async () => {
+  const file = join(project, 'node_modules/libp2p/dist/src/libp2p.js')
+  const code = readFileSync(file, 'utf8')
+  onTestFinished(() => writeFileSync(file, code))
+  writeFileSync(file, `${code}\n// an update\n`)
+  const cache = join(project, 'node_modules/.cache/greenroom')
+  rmSync(cache, { recursive: true })
+  const home = join(project, 'home')
+  mkdirSync(home)
+  // An image's variables describe the mesh that it will join.
+  const variables = {
+    GREENROOM_MESH: 'shop',
+    GREENROOM_SECRET_FILE: '/run/secrets/none',
+    NODE_COMPILE_CACHE: undefined,
+  }
+  const env = { ...variables, TMPDIR: home, XDG_STATE_HOME: home, XDG_RUNTIME_DIR: home }
+  await execute(process.execPath, [join(dist, 'cli/index.js'), 'warm'], project, { env })
+  expect(readdirSync(home)).toEqual([])
+
+  const cached = (): string[] => globSync('{library,packages}-*', { cwd: cache }).toSorted()
+  const warmed = cached()
+  for (const role of ['command', 'program', 'child'])
+    expect(warmed.filter((name) => name.includes(role))).toHaveLength(2)
+  await start()
+  expect(cached()).toEqual(warmed)
 })

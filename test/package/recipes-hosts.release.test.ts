@@ -59,6 +59,7 @@ describe.skipIf(reason !== undefined)(
       await alpha.start()
       await beta.run(`echo '${await alpha.run('greenroom invite --uses 1')}' | greenroom join -`)
       await beta.start()
+      await expect(beta.startTwin(laptop.host)).rejects.toThrow('give each container its own volume')
       await laptop.joinMeshOf(alpha)
       await laptop.asWritten(DEPLOY + NO_TRIAL)
       await expectDrainAndRestart(laptop, alpha, beta)
@@ -81,8 +82,16 @@ describe.skipIf(reason !== undefined)(
       }
       await Promise.all(pods.map(async (one) => await one.start()))
       await pollSlowly('they meet', async () => (await first.run('greenroom members')).includes('host-1'), STEP_MS)
-      await laptop.joinMeshOf(first)
-      await laptop.asWritten(DEPLOY + NO_TRIAL)
+      // A CI machine has only the secret and the service's name, so it knows no address that could be outdated.
+      laptop.machines.network.name(laptop.host, 'hosts', [first.host.address, second.host.address])
+      const file = join(first.settings, 'secret')
+      await laptop.asWritten(DEPLOY + NO_TRIAL, { GREENROOM_SECRET_FILE: file, GREENROOM_JOIN: 'hosts:4001' })
+      await second.stop()
+      const started = second.start()
+      const probe = `node -e "fetch('http://${second.host.address}:9464/readyz').then(({ status }) => console.log(status), () => {})"`
+      await eventually('the pod is ready', async () => (await laptop.run(probe)) === '200', STEP_MS)
+      expect(await laptop.get(second.host, '/healthz')).toMatch(/^200/)
+      await started
       await expectDrainAndRestart(laptop, first, second)
     })
 

@@ -20,6 +20,7 @@ import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { execute, INSTALL_MS } from '../../support/installed.ts'
 import { Machine } from '../../support/machine.ts'
+import { Mount } from '../../support/mount.ts'
 import { QUIET } from '../../support/quiet.ts'
 import { releasedBuild } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -212,15 +213,7 @@ describe('with the first release on the same machine', () => {
 })
 
 describe('in a container', () => {
-  /** Lays a secret out as the kubelet does. */
-  function mountSecret(content: string | Buffer): string {
-    const mount = join(runtime.path, 'mount')
-    mkdirSync(join(mount, '..1'), { recursive: true })
-    writeFileSync(join(mount, '..1/secret'), content, { mode: 0o444 })
-    symlinkSync('..1', join(mount, '..data'))
-    symlinkSync('..data/secret', join(mount, 'secret'))
-    return join(mount, 'secret')
-  }
+  const mountSecret = (content: string | Buffer): string => new Mount(join(runtime.path, 'mount'), content).file
 
   test("the manifest's init container repairs a volume that fsGroup has widened", async () => {
     const manifest = readFileSync(new URL('../../../examples/deploy/kubernetes.yaml', import.meta.url), 'utf8')

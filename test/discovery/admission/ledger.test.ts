@@ -317,3 +317,14 @@ test.each([[undefined], [[]], [[1, []]], [[null, [[1, 2]]]], [[[1, 2, 3], []]]])
     expect([bans[0]?.ban, read?.rotation]).toEqual([word.ban, rotation.rotation])
   },
 )
+
+test('a rotation to the secret that a ledger has already is recorded, and the next one ranks above it', () => {
+  const first = fresh()
+  rotate(first, ada, [ada])
+  const second = rotate(first, ada, [ada])
+  const mounted = newLedger(mesh, first.newest)
+  expect(mounted.mergeRotation(second, from(ada, false), now)).toBe('taken')
+  expect(mounted.secrets).toHaveLength(1)
+  expect(first.mergeRotation(rotate(mounted, bob, [bob]), from(bob, true), now)).toBe('taken')
+  expect(first.newest).toEqual(mounted.newest)
+})

@@ -61,6 +61,10 @@ class Root implements AsyncDisposable {
     return await this.#exchange.confirm(other.id)
   }
 
+  async confirmRotation(other: Root): Promise<boolean> {
+    return await this.#exchange.confirm(other.id, this.ledger.rotation!.rotation)
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#exchange.close()
     await this.#network.stop()
@@ -110,4 +114,18 @@ test('a peer that arrives with the old secret after a rotation is refused the ne
   await compare()
   expect(late.withheld).toEqual([1, 1, 1, 1, 2, 2, 2, 2])
   expect(late.ledger.newest).toEqual(secret)
+})
+
+test('a root confirms a rotation only if it has taken it', async () => {
+  await using ada = await Root.start()
+  await using bob = await Root.start()
+  await using unseen = await Root.start()
+  await using rival = await Root.start()
+  for (const other of [bob, unseen, rival]) await ada.meet(other)
+  rival.rotate([], now + 1)
+  ada.rotate([bob, rival], now)
+  expect(await ada.confirmRotation(bob)).toBe(true)
+  // The secret is withheld from the one, and the other has a rotation that ranks higher.
+  expect(await ada.confirmRotation(unseen)).toBe(false)
+  expect(await ada.confirmRotation(rival)).toBe(false)
 })

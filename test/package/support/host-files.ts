@@ -91,7 +91,9 @@ export function composeService(name: string, envFile: Variables): Service {
 
 export function pod(envFrom: Variables): Service {
   const text = readProjectFile('examples/deploy/kubernetes.yaml').replaceAll('/run/secrets/studio', SETTINGS)
-  return image({ ...envFrom, ...variables(text, /name: (\w+)\n +value: (.*)/g) }, capture(text, /\[sh, -c, '(.*)'\]/))
+  const env = { ...envFrom, ...variables(text, /name: (\w+)\n +value: (.*)/g) }
+  const start = capture(text, /args: \[(.*)\]$/m).replaceAll(',', '')
+  return { ...image(env, capture(text, /\[sh, -c, '(.*)'\]/)), start }
 }
 
 /** A network namespace with a volume that outlasts its processes. Disposing of the machines ends those. */
@@ -149,6 +151,13 @@ export class ServiceHost {
     const enter = this.#running === undefined ? this.#newSandbox() : ['nsenter', '--all', `--target=${this.#pid()}`]
     const [command = '', ...args] = this.#command(enter, line)
     return (await execute(command, args, '/')).trim()
+  }
+
+  /** Runs the root's command in a second container on the same volume, and resolves with what it prints. */
+  async startTwin({ command: enter }: Host): Promise<string> {
+    const sandbox = [...enter, ...this.#newSandbox().slice(this.host.command.length)]
+    const [command = '', ...args] = this.#command(sandbox, `exec ${this.#service(this.settings).start}`)
+    return await execute(command, args, '/')
   }
 
   /** Sends SIGTERM to the root alone. Resolves when it has exited and has left no process. */
