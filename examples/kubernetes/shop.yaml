@@ -60,7 +60,7 @@ spec:
             - { name: GREENROOM_SECRET_FILE, value: /run/secrets/mesh/secret }
           resources:
             # A CPU limit could throttle a peer until the others declare it dead.
-            requests: { cpu: 250m, memory: 128Mi }
+            requests: { cpu: 250m, memory: 160Mi }
             limits: { memory: 512Mi }
           securityContext:
             readOnlyRootFilesystem: true
