@@ -1,4 +1,5 @@
 import { rotateSecret } from '../../index.ts'
+import { describeOutdated } from '../../discovery/admission/follow-mount.ts'
 import { givenSecretFile } from '../../discovery/admission/secret-file.ts'
 import { checkConfirmed, type ConfirmationReport, reportConfirmations } from '../kit/mesh/check-confirmed.ts'
 import { chooseMesh } from '../kit/mesh/choose-mesh.ts'
@@ -41,7 +42,6 @@ export function drawRotation({ mesh, epoch, confirmed, unconfirmed, until }: Rot
   if (unconfirmed.length > 0) lines.push(`not yet by: ${unconfirmed.map(visible).join(', ')}`)
   lines.push('earlier invitations are no longer valid')
   const file = givenSecretFile()
-  if (file !== undefined)
-    lines.push(`${file} is outdated, so no new machine can join with it: mount a new random secret on every member`)
+  if (file !== undefined) lines.push(describeOutdated(file))
   return lines
 }

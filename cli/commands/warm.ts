@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
+import { localInterfaces } from '../../node/network/connections/local-interfaces.ts'
 import { findBootFile } from '../../nursery/process/child-entry.ts'
 import type { MembershipOptions } from '../declare/membership.ts'
 import { CommandError, EXIT } from '../kit/command-error.ts'
@@ -13,6 +14,8 @@ import { openOutput } from '../kit/output/output.ts'
 /** The time for each step, which allows for a build that emulates another CPU. @limit Internal */
 const WARM_STEP_MS = 600_000
 const ROOT_FLAGS = ['--mesh', 'warm', '--listen', '127.0.0.1:0', '--metrics', ':0', '--allow-code']
+
+type RunNode = (...args: string[]) => PromiseWithChild<unknown>
 
 /** Does what most programs do at their start, so that V8 compiles that code. */
 const SAMPLE = `
@@ -35,39 +38,44 @@ await mesh.leave()
 export async function warm({ json }: MembershipOptions['warm']): Promise<void> {
   const boot = await findBootFile()
   if (boot === undefined) throw notWarmed('greenroom is patched, or GREENROOM_BOOT is set, so it uses no cache')
+  if (process.env['NODE_DISABLE_COMPILE_CACHE']) throw notWarmed('NODE_DISABLE_COMPILE_CACHE is set')
+  if (!localInterfaces().has('127.0.0.1')) throw notWarmed('the loopback interface is down')
+  const stop = new AbortController()
+  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stop.abort())
   const home = await mkdtemp(join(tmpdir(), 'greenroom-warm-'))
+  const runNode = nodeRunner(home, stop.signal)
   try {
-    await runNode([join(dirname(boot), 'link.mjs')], home)
-    await runSamples(pathToFileURL(join(dirname(boot), 'index.mjs')).href, home)
+    await runNode(join(dirname(boot), 'link.mjs'))
+    await writeFile(join(home, 'sample.mjs'), SAMPLE)
+    await besideRoot(runNode, join(home, 'sample.mjs'), pathToFileURL(join(dirname(boot), 'index.mjs')).href)
   } catch (error) {
     throw notWarmed((error as { stderr?: string }).stderr?.trim() || String(error))
   } finally {
-    await rm(home, { recursive: true, force: true })
+    await rm(home, { recursive: true, force: true, maxRetries: 3 })
   }
   const { node } = process.versions
   if (json === true) await openOutput(true).document({ node })
   else await openOutput(false).line(`the caches are filled for Node ${node} and its present options`)
 }
 
-async function runSamples(library: string, home: string): Promise<void> {
-  const sample = join(home, 'sample.mjs')
-  await writeFile(sample, SAMPLE)
-  const root = runNode([process.argv[1]!, 'up', ...ROOT_FLAGS], home)
+/** Runs a program while a resident root is up. */
+async function besideRoot(runNode: RunNode, ...program: string[]): Promise<void> {
+  const root = runNode(process.argv[1]!, 'up', ...ROOT_FLAGS)
+  const ended = new Promise((resolve) => root.child.once('close', resolve))
   try {
     await Promise.race([once(root.child.stdout!, 'data'), root])
-    await runNode([sample, library], home)
+    await runNode(...program)
   } finally {
     root.child.kill()
-    // It exits with 143, and any earlier failure has been thrown.
-    await root.catch(() => {})
+    await ended
   }
 }
 
 /** The image's variables may name a mesh, a secret or a store, none of which a build has. */
-function runNode(args: readonly string[], home: string): PromiseWithChild<unknown> {
+function nodeRunner(home: string, signal: AbortSignal): RunNode {
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('GREENROOM_'))
   const env = { ...Object.fromEntries(inherited), XDG_RUNTIME_DIR: home, XDG_STATE_HOME: home, XDG_CONFIG_HOME: home }
-  return promisify(execFile)(process.execPath, args, { env, timeout: WARM_STEP_MS })
+  return (...args) => promisify(execFile)(process.execPath, args, { env, signal, timeout: WARM_STEP_MS })
 }
 
 function notWarmed(why: string): CommandError {

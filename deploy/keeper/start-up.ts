@@ -40,10 +40,13 @@ export class StartUp {
     return await Promise.all(failed.map(async (status) => await this.#judge(status)))
   }
 
-  /** Answers `/readyz`. Anyone may ask that, so it names no deployment. */
+  /** Answers `/readyz`, for which a later failure counts too. Anyone may ask that, so it names no deployment. */
   async whyNotServing(): Promise<string | undefined> {
-    const isBlocked = (await this.unready()).some(blocksReadiness)
-    return isBlocked ? "it does not serve its deployments yet: see 'greenroom health'" : undefined
+    if (this.#failed === undefined) return 'it is starting its deployments'
+    const unready = await Promise.all(this.#notServing().map(async (status) => await this.#judge(status)))
+    return unready.some(blocksReadiness)
+      ? "a deployment serves only on other hosts: see 'greenroom deployments'"
+      : undefined
   }
 
   #notServing(): DeploymentStatus[] {

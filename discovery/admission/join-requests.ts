@@ -146,7 +146,7 @@ export async function renew({
 /** Advice for the user of this machine, which has missed a rotation. */
 export function oldSecretAdvice(mesh: string): string {
   const file = givenSecretFile()
-  return file === undefined ? newInvitationAdvice(mesh) : `put the mesh's current secret into ${file}`
+  return file === undefined ? newInvitationAdvice(mesh) : `put one new random secret into ${file} on every member`
 }
 
 function newInvitationAdvice(mesh: string): string {

@@ -118,6 +118,30 @@ export class LedgerKeeper {
     return keeper
   }
 
+  /** Whether this root began with a secret that the mesh had just replaced, and was not given the new one. */
+  get hasJoinedTooLate(): boolean {
+    return this.#missedEpoch > 0 && this.ledger.rotation === undefined
+  }
+
+  /**
+   * Call it before a rotation. A root with a mounted secret may not know how many there were, and its own would then
+   * rank below them.
+   *
+   * @throws when the actor stops meanwhile
+   */
+  async catchUp(): Promise<void> {
+    if (this.#options.files.mount !== undefined) await this.#syncNeighbours()
+    this.#closing.signal.throwIfAborted()
+  }
+
+  /** Takes a secret without passing it on, for a root whose present one may have leaked. */
+  async rotateAlone(secret: Uint8Array): Promise<void> {
+    const { identity, self, secrets } = this.#options
+    secrets.forgetProofs()
+    this.#enforce([this.ledger.rotateAlone(secret, { id: self.id, name: self.name }, identity, Date.now())])
+    await this.#save()
+  }
+
   /**
    * Changes the secret of the mesh.
    *
@@ -128,9 +152,6 @@ export class LedgerKeeper {
     overlapMs: number,
     secret?: Uint8Array,
   ): Promise<Confirmations & { readonly epoch: number; readonly until: number }> {
-    // A root that began with a mounted secret must learn how many rotations there were, or its own would rank below them.
-    if (this.#options.files.mount !== undefined) await this.#syncNeighbours()
-    this.#closing.signal.throwIfAborted()
     const now = Date.now()
     const { discovery, identity, self } = this.#options
     const present = [...discovery.state.registry.roots()].filter((root) => this.#isMember(root))

@@ -199,18 +199,18 @@ export class Ledger {
       )
     for (const peer of present) this.see(peer, now)
     const roster = [...this.#known.keys()].filter((peer) => this.banOf(peer) === undefined).slice(-MAX_ROSTER)
-    const rotation = {
-      epoch: (this.#rotation?.rotation.epoch ?? 0) + 1,
-      at: Math.max(now, (this.#rotation?.rotation.at ?? 0) + 1),
-      overlapMs,
-      by,
-      secret,
-      ancestors: this.#secretIds().slice(0, MAX_ANCESTORS),
-      roster,
-    }
-    const signed = signRotation(rotation, this.mesh, this.#secret, identity)
-    this.#adopt(signed, now)
-    return signed
+    const at = Math.max(now, (this.#rotation?.rotation.at ?? 0) + 1)
+    return this.#sign({ at, overlapMs, by, secret, roster }, identity, now)
+  }
+
+  /**
+   * Changes the secret, and lets nobody fetch the new one. The rotation has the earliest date that it can have, so that
+   * it does not displace the mesh's own.
+   */
+  rotateAlone(secret: Uint8Array, by: Ban['by'], identity: Identity, now: number): SignedRotation {
+    this.#known.clear()
+    const at = (this.#rotation?.rotation.at ?? 0) + 1
+    return this.#sign({ at, overlapMs: MIN_OVERLAP_MS, by, secret, roster: [by.id] }, identity, now)
   }
 
   /**
@@ -262,6 +262,14 @@ export class Ledger {
     if (signed === undefined || !this.isBehind(signed.rotation) || !later.hasHad(this.#secret)) return false
     this.#adopt(signed, now)
     return true
+  }
+
+  #sign(fields: Omit<Rotation, 'epoch' | 'ancestors'>, identity: Identity, now: number): SignedRotation {
+    const epoch = (this.#rotation?.rotation.epoch ?? 0) + 1
+    const ancestors = this.#secretIds().slice(0, MAX_ANCESTORS)
+    const signed = signRotation({ ...fields, epoch, ancestors }, this.mesh, this.#secret, identity)
+    this.#adopt(signed, now)
+    return signed
   }
 
   #mayReplace(signed: SignedRotation, from: LedgerPeer, chosen: boolean): boolean {

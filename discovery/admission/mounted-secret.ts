@@ -2,7 +2,6 @@ import { hash } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { areaLog } from '../../node/actor/log.ts'
-import { describeError } from '../../node/errors/errors.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
 import { readLine, writeLine } from '../seeds/kept-values.ts'
 import { overwriteLedger } from './ledger-file.ts'
@@ -12,10 +11,6 @@ import type { MeshPaths } from './mesh-paths.ts'
 import { givenSecretFile, readMounted } from './secret-file.ts'
 import { belongsTo, hasRunningRoots, nameInUse, readStoredMesh, type StoredMesh } from './stored-mesh.ts'
 
-/** How often a root reads its mounted secret. @limit Internal */
-// A watch would miss the swap of links by which Kubernetes updates a mount.
-const MOUNT_POLL_MS = 1_000
-
 /**
  * The file in GREENROOM_SECRET_FILE. When its content changes, the mesh takes the new secret.
  *
@@ -24,7 +19,7 @@ const MOUNT_POLL_MS = 1_000
 export class MountedSecret {
   /** The content at the last reading. */
   secret: Uint8Array
-  readonly #path: string
+  readonly path: string
   readonly #paths: MeshPaths
   /** The id of the last content that this machine has dealt with. Undefined for a file that it has not used before. */
   #previous: string | undefined
@@ -40,7 +35,7 @@ export class MountedSecret {
   }
 
   private constructor(path: string, paths: MeshPaths, secret: Uint8Array) {
-    this.#path = path
+    this.path = path
     this.#paths = paths
     this.secret = secret
   }
@@ -58,36 +53,27 @@ export class MountedSecret {
     if (ledger === undefined) return true
     if (hasConflict || (this.#previous === undefined && !belongsTo(ledger, membership, this.secret)))
       throw nameInUse(this.#paths)
-    if (!this.#isNews(ledger)) return true
+    if (!this.isNews(ledger)) return true
     if (await hasRunningRoots(this.#paths)) return false
     await this.#replace(stored, ledger)
     areaLog('discovery').warn(
-      `${this.#path} has changed, so this machine drops its stored secret of mesh '${ledger.mesh}' and uses the new one`,
+      `${this.path} has changed, so this machine drops its stored secret of mesh '${ledger.mesh}' and uses the new one`,
     )
     return true
   }
 
-  /** Calls `rotate` whenever the file gets a new secret. Returns a function that stops that. */
-  follow(ledger: Ledger, rotate: (secret: Uint8Array) => Promise<unknown>): () => void {
-    let checking: Promise<void> | undefined
-    let failures = 0
-    const check = async (): Promise<void> => {
-      try {
-        this.secret = await readMounted(this.#path)
-        if (this.#isNews(ledger)) await rotate(this.secret)
-        await this.remember()
-        failures = 0
-      } catch (error) {
-        failures++
-        // A file that is being written is empty for a moment.
-        if (failures === 2) areaLog('discovery').warn(`the mesh keeps its secret: ${describeError(error)}`)
-      }
-      checking = undefined
-    }
-    const timer = setInterval(() => {
-      checking ??= check()
-    }, MOUNT_POLL_MS).unref()
-    return () => clearInterval(timer)
+  /** @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE` */
+  async read(): Promise<void> {
+    this.secret = await readMounted(this.path)
+  }
+
+  /**
+   * Whether the file has changed to a secret that the mesh should take. A former secret counts only if it replaces the
+   * newest, as in a rollback. Otherwise the file lags behind the mesh.
+   */
+  isNews(ledger: Ledger): boolean {
+    if (this.#previous === undefined || this.#previous === secretIdOf(this.secret)) return false
+    return this.#previous === secretIdOf(ledger.newest) || !ledger.hasHad(this.secret)
   }
 
   /** Records that the file's content has been dealt with. */
@@ -96,12 +82,6 @@ export class MountedSecret {
     if (id === this.#previous) return
     this.#previous = id
     for (const file of this.#markFiles) await writeLine([file], this.#markPrefix + id)
-  }
-
-  /** A former secret counts only if it replaces the newest, as in a rollback. Otherwise the file lags behind the mesh. */
-  #isNews(ledger: Ledger): boolean {
-    if (this.#previous === undefined || this.#previous === secretIdOf(this.secret)) return false
-    return this.#previous === secretIdOf(ledger.newest) || !ledger.hasHad(this.secret)
   }
 
   /** The copies go first, so that a crash leaves no conflict between the two directories. */
@@ -119,6 +99,6 @@ export class MountedSecret {
   }
 
   get #markPrefix(): string {
-    return `${hash('sha256', this.#path).slice(0, 16)} `
+    return `${hash('sha256', this.path).slice(0, 16)} `
   }
 }

@@ -38,5 +38,7 @@ export interface RotateResult extends Confirmations {
  */
 export async function rotateSecret(options: RotateOptions = {}): Promise<RotateResult> {
   const { overlapMs = OVERLAP_MS } = readOptions('rotateSecret', options, ROTATE_OPTIONS)
-  return await currentLedger().rotate(overlapMs)
+  const keeper = currentLedger()
+  await keeper.catchUp()
+  return await keeper.rotate(overlapMs)
 }

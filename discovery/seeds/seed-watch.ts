@@ -15,8 +15,17 @@ export interface SeedWatchOptions {
   readonly discovery: Pick<Discovery, 'hint' | 'searched' | 'state'>
   /** A multiaddr without a peer id. */
   readonly seed: string
+  /** Called after each look-up and its dials. */
+  readonly onRound?: () => void
   /** For tests; default the system's. */
   readonly resolve?: Resolve
+}
+
+export interface SeedAnswers {
+  readonly accepted: number
+  readonly refused: number
+  /** Whether each address has led to a member, which may be this root. */
+  readonly isComplete: boolean
 }
 
 /**
@@ -39,7 +48,6 @@ export class SeedWatch {
   #addresses: readonly string[] | undefined
   #rounds = 0
   #hasWarned = false
-  #wasAccepted = false
   #timer: NodeJS.Timeout | undefined
 
   constructor(options: SeedWatchOptions) {
@@ -60,9 +68,12 @@ export class SeedWatch {
     return missing.length === 0 || 2 * missing.length < this.#addresses.length
   }
 
-  /** Whether at least half of the roots that answer have refused this one's secret, in every round since its start. */
-  get isRefused(): boolean {
-    return !this.#wasAccepted && this.#strange.size > 0 && this.#strange.size >= this.#found.size
+  /** How many of the name's other addresses have accepted this root's secret, and how many have refused it. */
+  get answers(): SeedAnswers {
+    const { peerId } = this.#options.network
+    const accepted = [...this.#found.values()].filter((found) => found !== peerId).length
+    const refused = this.#strange.size
+    return { accepted, refused, isComplete: this.#found.size === this.#addresses?.length }
   }
 
   close(): void {
@@ -75,8 +86,8 @@ export class SeedWatch {
     const addresses = await this.#resolve()
     this.#addresses = addresses ?? this.#addresses
     if (addresses !== undefined) await this.#dialAll(addresses)
-    this.#wasAccepted = !this.isRefused
     if (this.#closing.signal.aborted) return
+    this.#options.onRound?.()
     // The first rounds come quickly, because roots that start together may be missing from the name at first.
     const { joinRetry, lostRetry } = state.profile
     const waitMs = backoffMs(state.joined ? this.#rounds++ : 0, joinRetry, lostRetry)

@@ -35,7 +35,7 @@ kind: Deployment
 metadata:
   name: shop
 spec:
-  # The singleton's option `replicas` has the same number.
+  # At most the singleton's option `replicas`, and more than half of it.
   replicas: 3
   # A new pod counts for the singleton after 12 s.
   minReadySeconds: 15
@@ -50,6 +50,13 @@ spec:
     spec:
       # The time of preStop, of the last requests and of drainMs, plus 15 s.
       terminationGracePeriodSeconds: 45
+      # Two pods on a lost node would be a majority, and so would their replacements.
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: shop }
       containers:
         - name: shop
           image: shop

@@ -1,6 +1,6 @@
+import { followMount } from '../../discovery/admission/follow-mount.ts'
 import { type Access, LedgerKeeper } from '../../discovery/admission/ledger-keeper.ts'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
-import { OVERLAP_MS } from '../../discovery/admission/rotation.ts'
 import { AddressBook } from '../../discovery/seeds/address-book.ts'
 import {
   expectSeeds,
@@ -13,6 +13,7 @@ import { keepHasMet, keepOffset, readHasMet } from '../../discovery/seeds/kept-v
 import { redialKnownRoots } from '../../discovery/seeds/redial-known-roots.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
+import { addRefusal, whyRefused } from '../../nursery/runtime/readiness.ts'
 
 /** Keeps the stored ledger (secrets and bans) and the address book of a named mesh up to date, and redials the book's roots. */
 export function namedMesh(files: MeshFiles): FeatureHooks {
@@ -36,8 +37,9 @@ export function namedMesh(files: MeshFiles): FeatureHooks {
         onChange,
       })
       runtime.atEnd(() => keeper.close())
-      const { mount, ledger } = files
-      if (mount !== undefined) runtime.atEnd(mount.follow(ledger, (secret) => keeper.rotate(OVERLAP_MS, secret)))
+      addRefusal(runtime, () => (keeper.hasJoinedTooLate ? 'the mesh has replaced its secret' : undefined))
+      const isShutOut = (): boolean => whyRefused(runtime) !== undefined
+      if (files.mount !== undefined) runtime.atEnd(followMount(files.mount, keeper, isShutOut))
       const book = await AddressBook.open({ path: files.addresses, discovery, rendezvous: files.rendezvous })
       runtime.atEnd(() => book.close())
       runtime.atEnd(redialKnownRoots({ network, discovery, book }))

@@ -2,7 +2,10 @@ import { expectSeeds } from '../../discovery/seeds/expect-seeds.ts'
 import { SeedWatch } from '../../discovery/seeds/seed-watch.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
-import { refusingSeed } from '../../nursery/runtime/readiness.ts'
+import { addRefusal } from '../../nursery/runtime/readiness.ts'
+
+/** How long after its start a root can still turn out to be refused, as behind a late proxy. @limit Internal */
+const NEWCOMER_MS = 60_000
 
 /** Keeps looking for roots at the `join` addresses that have no peer id. Each has its own watch, so none delays another. */
 export function seedLookup(seeds: readonly string[]): FeatureHooks {
@@ -10,8 +13,10 @@ export function seedLookup(seeds: readonly string[]): FeatureHooks {
   return {
     beforeJoin(runtime) {
       const { network, discovery } = runtime
-      for (const seed of seeds) watches.set(seed, new SeedWatch({ network, discovery, seed }))
-      refusingSeed.set(runtime, () => seeds.find((seed) => watches.get(seed)!.isRefused))
+      const isRefused = judgeRefusals(watches)
+      for (const seed of seeds) watches.set(seed, new SeedWatch({ network, discovery, seed, onRound: isRefused }))
+      const why = `the roots at ${seeds.join(', ')} refuse its secret, or are not greenroom`
+      addRefusal(runtime, () => (isRefused() ? why : undefined))
       runtime.atEnd(() => {
         for (const watch of watches.values()) watch.close()
       })
@@ -28,5 +33,21 @@ export function seedLookup(seeds: readonly string[]): FeatureHooks {
         if (unanswered !== undefined)
           areaLog('discovery').warn(`this root starts alone, and keeps trying to join through ${seed}: ${unanswered}`)
     },
+  }
+}
+
+/**
+ * Returns a test of whether this root is refused by at least half of the others that answer. A root that has once been
+ * accepted is never refused again, because the others then have the wrong secret.
+ */
+function judgeRefusals(watches: ReadonlyMap<string, SeedWatch>): () => boolean {
+  const startedAt = performance.now()
+  let isAccepted = false
+  return () => {
+    const answers = Array.from(watches.values(), (watch) => watch.answers)
+    const count = (kind: 'accepted' | 'refused'): number => answers.reduce((sum, one) => sum + one[kind], 0)
+    if (count('refused') > 0 && count('refused') >= count('accepted')) return !isAccepted
+    isAccepted ||= answers.every(({ isComplete }) => isComplete) || performance.now() - startedAt > NEWCOMER_MS
+    return false
   }
 }

@@ -18,8 +18,8 @@ export interface JoinedMesh extends AsyncDisposable {
   /**
    * Whether the actor has joined, and has not begun to drain or leave. It is for a readiness probe, as `/readyz` is.
    *
-   * A root that started alone is ready, because it may be the first. One that the roots behind a name in `join` refuse
-   * for its secret is not, until they accept it. A partition does not change the value.
+   * A root that started alone is ready, because it may be the first. A new root is not ready while at least half
+   * of those behind the names in `join` refuse its secret, or if the mesh has just replaced that secret. A partition does not change the value.
    *
    * @example
    * ```ts

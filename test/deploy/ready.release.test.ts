@@ -67,6 +67,23 @@ test('a deployment that cannot start fails the check only while another host ser
   expect(JSON.parse(await alpha.machine.run('health', '--json'))).toMatchObject([{ unready: [{ state: 'down' }] }])
 })
 
+test('/readyz fails while a deployment that has served keeps crashing here, and serves on another host', async () => {
+  const port = await freePort()
+  await using _alpha = await new Host(studio, 'alpha', ['--metrics', `:${port}`], { env: { FRAGILE: '1' } }).start()
+  await using _beta = await new Host(studio, 'beta', []).start()
+  const statusOf = async (path: string): Promise<number> =>
+    (await fetch(`http://127.0.0.1:${port}${path}`, { method: 'HEAD', headers: { connection: 'close' } })).status
+  const isBroken = `process.env.FRAGILE && process.getBuiltinModule('fs').existsSync(${JSON.stringify(flag)})`
+  const top = `const check = () => { if (${isBroken}) process.exit(1) }; check(); setInterval(check, 20).unref()`
+  await command(0, 'deploy', studio.project.write('one', { top }), '--on', 'alpha', 'beta')
+  expect(await statusOf('/readyz')).toBe(200)
+  writeFileSync(flag, '')
+  await pollSlowly('it is not ready', async () => (await statusOf('/readyz')) === 503, 30_000)
+  expect(await statusOf('/healthz')).toBe(200)
+  rmSync(flag)
+  await pollSlowly('it is ready again', async () => (await statusOf('/readyz')) === 200, 60_000)
+})
+
 test("a host's metrics have each deployment's release, health and reverts", async () => {
   const port = await freePort()
   await using _alpha = await new Host(studio, 'alpha', ['--metrics', `:${port}`]).start()

@@ -53,6 +53,11 @@ export class MeshSecrets {
     setNewest(this.#proved, peer, secret, MAX_PROVED_PEERS)
   }
 
+  /** Every peer must then prove a valid secret again, once a former one expires. */
+  forgetProofs(): void {
+    this.#proved.clear()
+  }
+
   /** Whether the secret that a peer last proved is the newest. */
   hasNewest(peer: string): boolean {
     const proved = this.#proved.get(peer)

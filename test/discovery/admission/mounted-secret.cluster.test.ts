@@ -79,7 +79,7 @@ describe('a running mesh', () => {
     const a = pod('a', newSecret())
     const seed = await a.machine.up('a')
     await a.machine.run('rotate')
-    expect(await a.machine.run('rotate')).toContain(`${a.mount.file} is outdated`)
+    expect(await a.machine.run('rotate')).toContain(`${a.mount.file} lacks the mesh's secret`)
     const b = pod('b', secretOf(a.machine), seed)
     const peer = await b.machine.up('b')
     const before = secretOf(b.machine)
@@ -100,6 +100,24 @@ describe('a running mesh', () => {
     for (const { mount } of [a, b]) mount.update(next)
     for (const { machine } of [a, b]) await expectMembers(machine, 'a', 'b')
     await Promise.all([seed.stop(), late.stop()])
+  })
+
+  test('is not opened to the holder of a replaced secret by a new machine that began with that secret', async () => {
+    const [leaked, next] = [newSecret(), newSecret()]
+    const a = pod('a', leaked)
+    const seed = await a.machine.up('a')
+    await a.machine.run('rotate')
+    const late = pod('late', leaked, seed)
+    const latePeer = await late.machine.up('late')
+    await latePeer.program.waitForLine('joined too late', 20_000)
+    const intruder = pod('intruder', leaked, latePeer)
+    const intruderPeer = await intruder.machine.up('intruder')
+    for (const { mount } of [a, late]) mount.update(next)
+    await untilAllHave(next, a, late)
+    const { confirmed } = JSON.parse(await late.machine.run('rotate', '--json')) as { confirmed: string[] }
+    expect(confirmed).toEqual(['a', 'late'])
+    expect(secretOf(intruder.machine)).toBe(leaked)
+    await Promise.all([seed, latePeer, intruderPeer].map(async (peer) => await peer.stop()))
   })
 
   test(
@@ -146,7 +164,7 @@ describe('a stopped machine', () => {
     b.mount.update(other)
     const after = await b.machine.up('b', before)
     await after.program.waitForLine(`${b.mount.file} has changed`)
-    await after.program.waitForLine(/accepts none of this actor's secrets.*put the mesh's current secret into/, 20_000)
+    await after.program.waitForLine(/accepts none of this actor's secrets.*put one new random secret into/, 20_000)
     expect(after.id).toBe(before.id)
     expect([secretOf(a.machine), secretOf(b.machine)]).toEqual([first, other])
     expect(readFileSync(join(b.machine.state, 'studio.ledger.json'), 'utf8')).not.toContain('"bans":[]')

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
-import { expect, test, vi } from 'vitest'
+import { afterEach, expect, test, vi } from 'vitest'
 import { type JoinedMesh, joinMesh, onDrain } from '../../../index.ts'
 import { withoutPeer } from '../../../node/network/connections/multiaddrs.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
@@ -13,6 +13,7 @@ import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
 const runtime = useRuntimeDir()
 expectNothingLeft()
+afterEach(() => void vi.unstubAllEnvs())
 
 async function probe(base: string, path: string): Promise<string> {
   const response = await fetch(new URL(path, base), { headers: { connection: 'close' } })
@@ -73,4 +74,28 @@ test('a root whose secret the others refuse is not ready until their mounts have
   await eventually('it is ready', () => mesh.isReady, 15_000)
   await old.stop()
   expect(await stateOf(mesh)).toEqual(['200 ok', true, '200 ok', true])
+})
+
+test('a root that started alone is not ready once a late seed refuses it', async () => {
+  using _quiet = { [Symbol.dispose]: redirectLogs(() => {}) }
+  const free = await listening()
+  await free[Symbol.asyncDispose]()
+  await using mesh = await joinMesh({ mesh: 'studio', join: [free.address] })
+  expect(mesh.isReady).toBe(true)
+  const other = await new Machine(join(runtime.path, 'other')).start('up', '--listen', free.address)
+  await eventually('it is not ready', () => !mesh.isReady, 20_000)
+  other.kill('SIGTERM')
+  await other.waitForExit()
+})
+
+test('a root that joins with a secret that was just replaced is not ready', async () => {
+  using _quiet = { [Symbol.dispose]: redirectLogs(() => {}) }
+  const { file } = new Mount(join(runtime.path, 'mount'), newSecret())
+  const machine = new Machine(join(runtime.path, 'old'), { env: { GREENROOM_SECRET_FILE: file } })
+  const old = await machine.up('old')
+  await machine.run('rotate')
+  vi.stubEnv('GREENROOM_SECRET_FILE', file)
+  await using mesh = await joinMesh({ mesh: 'studio', join: [withoutPeer(old.addresses[0]!)] })
+  await eventually('it is not ready', () => !mesh.isReady, 20_000)
+  await old.stop()
 })
