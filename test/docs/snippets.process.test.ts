@@ -7,8 +7,6 @@ import { checkout, execute } from '../support/installed.ts'
 
 /** embedding.ecosystem.test.ts checks this guide in its own projects. */
 const NEEDS_NEST = 'guides/embedding'
-/** libraries.ecosystem.test.ts checks the snippets that import these against the real packages. */
-const NEEDS_LIBRARIES = /from '(?:bottleneck|dataloader|rxjs)'/
 
 const GUIDES = [
   ...globSync('guides/*.md', { cwd: join(checkout, 'docs') }).map((page) => page.replace(/\.md$/, '')),
@@ -33,7 +31,7 @@ const IS_COMPLETE = /^import \{.*\} from '(?:greenroom(?:\/web)?|\.\/.+)'$/m
 function snippetsOf(page: string): string[] {
   const text = readFileSync(join(checkout, `docs/${page}.md`), 'utf8')
   const snippets = [...text.matchAll(/(?<!-->\n)^```ts\n([^]*?)^```/gm)].map(([, code]) => code!)
-  return snippets.filter((code) => !code.includes("'./shop.ts'") && !NEEDS_LIBRARIES.test(code))
+  return snippets.filter((code) => !code.includes("'./shop.ts'"))
 }
 
 /** A first line such as `// bank.ts` names the file, so that the page's other snippets can import it. */

@@ -92,7 +92,7 @@ function snippetsOf(text: string): string[] {
 
 /** Writes the section's snippets as they are, beside a words.ts that reports to the test, and the guide's interceptors. */
 async function writeSnippets(): Promise<void> {
-  const section = /^### Other libraries\n[^]*?^#/m.exec(readProjectFile('docs/guides/calls.md'))![0]
+  const section = readProjectFile('docs/reference/libraries.md')
   for (const code of snippetsOf(section)) await writeFile(join(project, /^\/\/ (.+)/.exec(code)![1]!), code)
   const [interceptors] = snippetsOf(readProjectFile('docs/guides/interceptors.md'))
   await writeFile(join(project, 'requests.ts'), `${interceptors}export { requests }\n`)

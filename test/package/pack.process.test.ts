@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import type { DoctorReport } from '../../cli/commands/doctor.ts'
 import type { Header } from '../../startup/bundle/installed-packages.ts'
 import { links, resolves } from '../docs/page-links.ts'
+import { readProjectFile } from '../docs/sources.ts'
 import { fixtureScript } from '../support/fixture-source.ts'
 import { checkout as root, execute, INSTALL_MS, installTools, newProject, packedTarball } from '../support/installed.ts'
 import { COMMAND, describeOnNode, sceneLimit } from './support/on-node.ts'
@@ -131,6 +132,11 @@ describe('the package', () => {
 
   // The oldest supported Node. The ecosystem tier tries the others.
   describeOnNode('22.18.0', () => project)
+
+  test("passes the manual's check of an install, with its own version", async () => {
+    const [, line = '', version] = /^npx (.*?) +# prints ([\d.]+);/m.exec(readProjectFile('docs/start/install.md'))!
+    expect((await execute('npx', line.split(' '), project)).trim()).toBe(version)
+  })
 
   test('has the full licence of every bundled package', async () => {
     const boot = join(project, 'node_modules/greenroom/dist/boot')

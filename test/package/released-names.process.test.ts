@@ -31,7 +31,7 @@ test.each(ALL_RELEASES)(
     const released = await namesIn(await releasedBuild(release))
     expect([...released]).toEqual(expect.arrayContaining(IN_EVERY_RELEASE))
     expect(released.has('built-in codeOffer needs code')).toBe(releasesSince('0.3.0').includes(release))
-    // Its answer names keys, so it needs `see` since 0.4.0. docs/operations/upgrading.md tells users.
+    // Its answer names keys, so it needs `see` since 0.4.0. docs/archive/upgrading.md tells users.
     const narrowed = release === '0.3.0' ? ['built-in entityWaits needs membership'] : []
     expect([...released.difference(current)]).toEqual(narrowed)
   },
