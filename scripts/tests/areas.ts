@@ -141,6 +141,14 @@ export function areaOfSource(path: string): Area | undefined {
   return Object.values(AREAS).find(({ sources = [] }) => sources.some((source) => path.startsWith(source)))
 }
 
+/**
+ * Whether a file of the core is an input of the ecosystem tier. Other people's software does not see the lowest layers,
+ * and a new version in package.json still makes that tier run once for each release.
+ */
+export function concernsEcosystem(path: string): boolean {
+  return !/^(node|rpc|discovery)\//.test(path)
+}
+
 /** Whether a file is an input of every test, as the lower layers, the build and the lockfile are. */
 export function isCore(path: string): boolean {
   return isSource(path) && areaOfSource(path) === undefined

@@ -1,9 +1,19 @@
 import { hash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Area, areaOfSource, AREAS, isCore, isSource, READ_ALL_FILES, READ_ALL_SOURCES } from './areas.ts'
+import {
+  type Area,
+  areaOfSource,
+  AREAS,
+  concernsEcosystem,
+  isCore,
+  isSource,
+  READ_ALL_FILES,
+  READ_ALL_SOURCES,
+} from './areas.ts'
 import { listFiles } from './checkout.ts'
 import { NamedFiles } from './named-files.ts'
+import { tierOf } from './tiers.ts'
 
 /** These run before every test file. */
 const SETUP = ['test/support/global-setup.ts', 'test/support/file-setup.ts']
@@ -22,7 +32,7 @@ interface Content {
 /**
  * The files that can change a test file's result:
  *
- * - the core;
+ * - the core, of which the ecosystem tier takes only a part;
  * - the test file, the support, fixtures, examples and pages that it names, and those that they name in turn;
  * - the sources of its own areas, and of each area whose sources or words are in those files;
  * - the files of other areas that these sources import.
@@ -33,6 +43,7 @@ export class Inputs {
   readonly #folder: string
   readonly #existing: ReadonlySet<string>
   readonly #core: ReadonlySet<string>
+  readonly #ecosystemCore: ReadonlySet<string>
   readonly #outsideCore: readonly string[]
   readonly #named: NamedFiles
   readonly #contents = new Map<string, Content>()
@@ -45,20 +56,26 @@ export class Inputs {
     this.#existing = new Set(listFiles(folder))
     const paths = [...this.#existing.union(new Set(changed))]
     this.#core = new Set(paths.filter(isCore))
+    this.#ecosystemCore = new Set([...this.#core].filter(concernsEcosystem))
     this.#outsideCore = paths.filter((path) => !this.#core.has(path))
     this.#named = new NamedFiles(paths)
   }
 
   /** The tests that have one of the changed files among their inputs. */
   affectedBy(changed: readonly string[], tests: readonly string[]): string[] {
-    return tests.filter((test) => changed.some((path) => this.#core.has(path) || this.#of(test).has(path)))
+    return tests.filter((test) => changed.some((path) => this.#coreOf(test).has(path) || this.#of(test).has(path)))
   }
 
   /** For each test, a hash of the paths and contents of its inputs. */
   fingerprints(tests: readonly string[]): Record<string, string> {
-    const core = this.#hashOf(this.#core)
-    const fingerprint = (test: string): string => hash('sha256', core + this.#hashOf(this.#of(test))).slice(0, 16)
+    const cores = new Map([this.#core, this.#ecosystemCore].map((core) => [core, this.#hashOf(core)]))
+    const fingerprint = (test: string): string =>
+      hash('sha256', cores.get(this.#coreOf(test))! + this.#hashOf(this.#of(test))).slice(0, 16)
     return Object.fromEntries(tests.map((test) => [test, fingerprint(test)]))
+  }
+
+  #coreOf(test: string): ReadonlySet<string> {
+    return tierOf(test) === 'ecosystem' ? this.#ecosystemCore : this.#core
   }
 
   /** A test's inputs outside the core. */

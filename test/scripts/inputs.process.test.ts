@@ -12,13 +12,15 @@ const OWN = 'test/durable/own.test.ts'
 const IMPORTS = 'test/rpc/imports.test.ts'
 const STARTS = 'test/rpc/starts.test.ts'
 const READS = 'test/node/reads.test.ts'
-const TESTS = [OWN, IMPORTS, STARTS, READS]
+const ECOSYSTEM = 'test/package/other.ecosystem.test.ts'
+const TESTS = [OWN, IMPORTS, STARTS, READS, ECOSYSTEM]
 
 const PROJECT = {
   [OWN]: 'new URL(`fixtures/${name}.sql`, import.meta.url)',
   [IMPORTS]: "import { a } from '../hosts/support/a.ts'\nimport '../../index.ts'\n// An entity: docs/unread.txt",
   [STARTS]: "new URL('./fixtures/program.ts', import.meta.url)",
   [READS]: "read('docs/one.txt'); page('guides/two.txt'); join(root, 'examples', name); import('../../bench/a.ts')",
+  [ECOSYSTEM]: '',
   'test/hosts/support/a.ts': "export * from './b.ts'",
   'test/hosts/support/b.ts': "import '../../../web/a.ts'",
   'test/rpc/fixtures/program.ts': "import { entity } from 'greenroom'",
@@ -49,7 +51,9 @@ function affectedBy(change: (folder: string) => void): string[] {
 }
 
 test.each([
-  ['rpc/a.ts', TESTS],
+  ['rpc/a.ts', [OWN, IMPORTS, STARTS, READS]],
+  ['nursery/a.ts', TESTS],
+  ['package.json', TESTS],
   ['in-no-area/a.ts', TESTS],
   ['package-lock.json', TESTS],
   ['durable/feature.ts', TESTS],
