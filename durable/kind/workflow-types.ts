@@ -269,6 +269,9 @@ export interface BulkStarts<Args extends unknown[] = any[]> {
    * The list is copied at the call, and checked in this process before any run starts. Of two starts with one key, the first
    * counts and the second gives false. With `replace`, the last counts and both give true.
    *
+   * If you build the list in a variable, TypeScript needs `as const` after each entry. In a workflow, call this in a
+   * step, or use a nursery if the runs should end with their parent.
+   *
    * The starts leave 1,000 at a time, so a later call can overtake them unless you await this one. In a step or an entity's
    * function each is a call of its own, which commits once and gives a later attempt the same result.
    *
