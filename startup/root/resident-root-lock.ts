@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { chmod } from 'node:fs/promises'
 import { createServer, type Server } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -77,6 +78,8 @@ async function lockAgainstContainers(mesh: string, folders: readonly string[]): 
   const server = createServer((probe) => probe.destroy()).on('error', () => {})
   try {
     await once(server.listen({ path, exclusive: true }).unref(), 'listening')
+    // The folder is private, so a file system without modes does no harm.
+    await chmod(path, 0o600).catch(() => {})
     return server
   } catch (error) {
     // Where the folder can hold no socket, the pid must do.
