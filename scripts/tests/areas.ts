@@ -103,7 +103,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
 /** Tests, texts and tools. Such a file is an input only of the tests that name it. */
 const NO_SOURCES = [
   /^(test|docs|examples|bench|\.ci|\.github)\//,
-  /^scripts\/(check|tests|docs|record|screenshot|import-order|lint-plugin|complete-lockfile)/,
+  /^scripts\/(check|tests|released-tests|docs|record|screenshot|import-order|lint-plugin|complete-lockfile)/,
   /^([^/]+\.(md|txt)|LICENSE|knip\.json|oxlint\.config\.ts|\.oxfmtrc\.json|\.editorconfig)$/,
 ]
 

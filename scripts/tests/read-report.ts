@@ -17,16 +17,17 @@ export interface Counts {
 interface FileResult {
   readonly name: string
   readonly status: string
+  readonly message: string
   readonly assertionResults: readonly { status: string; fullName: string; failureMessages: string[] }[]
 }
 
-/** Counts the tests in vitest's JSON report. A run that wrote no report counts none. */
-export function readReport(path: string): Counts {
+/** Counts the tests in vitest's JSON report. A run that wrote no report counts none. @param folder the run's root */
+export function readReport(path: string, folder: string = root): Counts {
   const report = existsSync(path) ? readFileSync(path, 'utf8') : '{ "testResults": [] }'
   const files = (JSON.parse(report) as { testResults: FileResult[] }).testResults
   const tests = files.flatMap(({ assertionResults }) => assertionResults)
   const count = (wanted: string): number => tests.filter(({ status }) => status === wanted).length
-  const failures = files.flatMap(failuresOf)
+  const failures = files.flatMap((file) => failuresOf(file, folder))
   return {
     passed: count('passed'),
     failed: failures.length,
@@ -35,13 +36,14 @@ export function readReport(path: string): Counts {
   }
 }
 
-function failuresOf({ name, status, assertionResults }: FileResult): string[] {
-  const file = relative(root, name)
+function failuresOf({ name, status, message, assertionResults }: FileResult, folder: string): string[] {
+  const file = relative(folder, name)
   const failed = assertionResults.filter((test) => test.status === 'failed')
   // A file that fails in an import or a hook counts as one failure. Otherwise no number would show it.
-  if (failed.length === 0) return status === 'failed' ? [file] : []
-  return failed.map(({ fullName, failureMessages: [message = ''] }) => {
-    const [why = ''] = message.split('\n')
+  if (failed.length === 0)
+    return status === 'failed' ? [`${file}: ${message.split('\n')[0]!.slice(0, SHOWN_CHARACTERS)}`] : []
+  return failed.map(({ fullName, failureMessages: [first = ''] }) => {
+    const [why = ''] = first.split('\n')
     return `${file}: ${fullName}: ${why.slice(0, SHOWN_CHARACTERS)}`
   })
 }

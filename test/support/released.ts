@@ -5,7 +5,7 @@ import { fixtureSource } from './fixture-source.ts'
 import { cachedFolder, checkout, execute, npm } from './installed.ts'
 
 /** The commit of each release. Every later build shares a mesh with it and opens its files. */
-const RELEASES = {
+export const RELEASES = {
   '0.1.0': 'ef31394',
   '0.2.0': '88d4574',
   '0.3.0': '220ada92',
