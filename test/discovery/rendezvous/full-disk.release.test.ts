@@ -123,6 +123,8 @@ describe.runIf(canMount)('a full disk (needs root)', () => {
     disk.fill('bytes')
     await before.stop()
     await eventually('nobody is arbiter', async () => (await arbiter()) === null, 20_000)
+    // A lock of the history may have held a page at the first filling, and one page is enough for a vote.
+    disk.fill('bytes')
     const second = await b.up('b', before)
     await expectMembers(b, 'a', 'b')
     await first.program.waitForLine(/elector 'a' does not vote: .*votes\/\w+\.json cannot be written/)
