@@ -281,7 +281,7 @@ export class Driver implements Effects {
       deferStep: (step) => this.#deferStep(step),
       commit: (operations, spentRecords) => this.#commitSteps(operations, [...spentRecords]),
       wrapStep: testHooks?.wrapStep.bind(testHooks, this),
-      hasOrderMark: () => this.#journal.hasOrderMark,
+      order: () => this.#journal.order,
       takeEntry: (id) => this.#journal.take(id),
     }
   }

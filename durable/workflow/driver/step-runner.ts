@@ -4,11 +4,11 @@ import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { startTimer } from '../../../node/scopes/clock.ts'
 import { MAX_TIMEOUT_MS } from '../../../node/scopes/timeouts.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
-import { type OperationEntry, withExtras } from '../format/journal.ts'
+import { type OperationEntry, type WaveOrder, withExtras } from '../format/journal.ts'
 import type { StepOperation, StepResult } from '../format/operation-types.ts'
 import { mayBegin } from '../row/operations.ts'
 import { type Run, waitsOf } from '../format/run.ts'
-import { hasFailed, type GroupStep, type StepGroup } from '../replay/step-group.ts'
+import type { GroupStep, StepGroup } from '../replay/step-group.ts'
 import { StepAttempt, type StepCode, type StepContext } from '../replay/step-attempt.ts'
 import type { DeferredStep } from './pending-commit.ts'
 
@@ -43,7 +43,8 @@ export interface RunnerHost extends Omit<StepContext, 'run' | 'group'> {
   readonly commit: (operations: readonly StepOperation[], spentRecords: readonly string[]) => Promise<void>
   /** Set in a test mesh. */
   readonly wrapStep: ((operation: StepOperation, code: StepCode) => StepCode) | undefined
-  readonly hasOrderMark: () => boolean
+  /** That of the journal's last order mark. */
+  readonly order: () => WaveOrder | undefined
   readonly takeEntry: (id: string) => OperationEntry | undefined
 }
 
@@ -200,12 +201,12 @@ export class StepRunner {
       result,
       isInGroup,
     }))
-    if (!this.#host.hasOrderMark()) {
-      // After a wave of several steps, the answer must take a turn of the event loop, as it does in a replay.
-      const mayDefer = !isInGroup && !this.#group.lastWave.hasBranches
-      if (this.#needsOrderMark(updates)) operations[0] = { ...operations[0]!, addsOrderMark: true }
-      else if (mayDefer && this.#deferStep(updates[0]!, operations[0]!)) return
-    }
+    const order = this.#host.order()
+    const needsMark = isInGroup || this.#group.holdsShield
+    if (needsMark && order !== 'ends') operations[0] = { ...operations[0]!, addsOrderMark: true }
+    // After a wave of several steps, the answer must take a turn of the event loop, as it does in a replay.
+    const mayDefer = !needsMark && order === undefined && !this.#group.lastWave.hasBranches
+    if (mayDefer && this.#deferStep(updates[0]!, operations[0]!)) return
     await this.#host.commit(
       operations,
       updates.flatMap(({ spentRecords = [] }) => spentRecords),
@@ -214,14 +215,6 @@ export class StepRunner {
       step.result = this.#host.takeEntry(step.operation.id)
       if (step.result === undefined) this.#waiting.push(step)
     }
-  }
-
-  /** Whether release 0.6.0 would go on differently after this group. */
-  #needsOrderMark(updates: readonly StepUpdate[]): boolean {
-    const { steps, mayBeRace, holdsShield } = this.#group
-    const isFailure = ({ step, result }: StepUpdate): boolean =>
-      result === undefined ? !mayBegin(this.#host.run(), step.operation) : 'entry' in result && result.hasFailed
-    return holdsShield || (steps.length > 1 && (mayBeRace || updates.some(isFailure) || steps.some(hasFailed)))
   }
 
   /** Gives the code a success before its commit, decoded as in a replay. Returns false if it must be committed first. */

@@ -38,17 +38,13 @@ export function showPlace(place: string | undefined): string {
   return place === undefined ? '' : ` (${place})`
 }
 
-/** The first frame that is no built-in function. */
-export function callerIn(frames: readonly NodeJS.CallSite[]): NodeJS.CallSite | undefined {
-  return frames.find((frame) => Boolean(frame.getFileName()))
-}
-
-/** The top frames of the code that has caused a call of a promise hook. */
-export function callersOf(hook: (...args: never[]) => void, count: number): NodeJS.CallSite[] {
+/** The built-in function that has caused a call of a promise hook. Undefined if other code has. */
+export function builtInCallerOf(hook: (...args: never[]) => unknown): NodeJS.CallSite | undefined {
   // Node adds a frame of its own if there are several hooks.
-  return framesAbove(hook, count + 1).filter(
+  const caller = framesAbove(hook, 2).find(
     (one) => !one.isAsync() && one.getFileName()?.startsWith('node:internal/promise_') !== true,
   )
+  return caller?.getLineNumber() === null ? caller : undefined
 }
 
 /** The running code's index in each `Promise.all`, or similar call, that the async stack shows. */

@@ -23,11 +23,20 @@ const PAGE_BYTES = 1_200
 /** Pages that are loaded at once. */
 const PAGES_AT_ONCE = 256
 
+/** The order in which a wave's successes are answered: that of their `calls` in release 0.7.0, and that of their `ends` since. */
+export type WaveOrder = 'calls' | 'ends'
+
 /**
- * Comes before the first group that release 0.6.0 would answer in another order. That release takes it for an operation which
- * its code does not reach, and so leaves the run to a newer replica. The id is in its message.
+ * Comes before the first group that an earlier release would answer in another order. That release takes it for an operation
+ * which its code does not reach, and so leaves the run to a newer replica. The id is in its message.
  */
-export const ORDER_MARK = { type: 'cancel', id: 'steps that need greenroom 0.7.0 (upgrade this replica)#1' } as const
+export const ORDER_MARK = { type: 'cancel', id: 'steps that need greenroom 0.8.0 (upgrade this replica)#1' } as const
+
+/** The order of the steps after each mark, by the mark's id. */
+const ORDER_AFTER_MARK: ReadonlyMap<string, WaveOrder> = new Map([
+  ['steps that need greenroom 0.7.0 (upgrade this replica)#1', 'calls'],
+  [ORDER_MARK.id, 'ends'],
+])
 
 /** An operation that has ended. It has failed if it has the field `error`. */
 export interface OperationEntry {
@@ -46,8 +55,9 @@ export interface OperationEntry {
   readonly group?: GroupMark
   /** For a step whose number depends on timing: the branch that has called it. */
   readonly branch?: string
-  /** The entry's index in the journal. It is not stored, but filled in on reading, for entries after {@link ORDER_MARK}. */
+  /** The entry's index in the journal, and the order of the last mark before it. Neither is stored: reading fills them in. */
   position?: number
+  order?: WaveOrder | undefined
   /** Set inside `flow.shield`. */
   readonly isShielded?: true
   /** For a failed step: set if the code does not get the error, but runs the step again. */
@@ -182,7 +192,8 @@ export async function readArguments(load: LoadTimer, path: string, run: Run): Pr
 /** What a driver has read of a journal, and has not used yet. */
 export class Journal {
   args: readonly unknown[] = []
-  hasOrderMark = false
+  /** That of the last order mark. */
+  order: WaveOrder | undefined
   /** By id, in the order of their ends. */
   readonly operations = new Map<string, OperationEntry>()
   /** How often a retry has undone each step or start, by id. */
@@ -267,7 +278,7 @@ export class Journal {
         for (const entry of entries.map((one) => decode(one) as Entry))
           if (entry.type === 'signal') this.#add(entry, index)
     }
-    this.hasOrderMark = false
+    this.order = undefined
     this.operations.clear()
     this.undone.clear()
     this.retries.length = 0
@@ -314,10 +325,11 @@ export class Journal {
         this.operations.delete(entry.id)
         return void this.retries.push({ entry, operationsBefore: this.operations.size })
       default:
-        if (this.hasOrderMark) entry.position = this.#position
+        entry.position = this.#position
+        entry.order = this.order
         if (entry.type === 'receive' && !('error' in entry))
           entry.value = this.#takeSignals(entry.signal ?? baseNameOf(entry.id), 1)
-        if (entry.id === ORDER_MARK.id) this.hasOrderMark = true
+        if (ORDER_AFTER_MARK.has(entry.id)) this.order = ORDER_AFTER_MARK.get(entry.id)
         else this.operations.set(entry.id, withExtras(entry))
     }
   }

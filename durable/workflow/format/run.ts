@@ -55,9 +55,16 @@ export interface OpenNursery {
 
 /**
  * Describes a group of steps that overlap. `size` counts its steps so far. `spanMs` is the time from the first call to the last.
- * `isRace` is present if the steps are answered in the order of their ends, and false if they only may be racing.
+ * `isRace` is set if a built-in race was open. Release 0.7.0 has also set it for a race by hand, and stored false if it was unsure.
+ * `isNumberedByEnds` is set if steps of one name follow a wave, whose order has then decided their numbers.
  */
-export type GroupMark = readonly [firstId: string, size: number, spanMs: number, isRace?: boolean]
+export type GroupMark = readonly [
+  firstId: string,
+  size: number,
+  spanMs: number,
+  isRace?: boolean,
+  isNumberedByEnds?: boolean,
+]
 
 /** An operation that has begun and is not in the journal yet. */
 export interface Wait {

@@ -44,9 +44,7 @@ export class Execution {
   readonly #sequencer: Sequencer
   readonly #places: ErrorPlaces
   readonly #branches = new Branches(() => this.#warnOfOtherScope())
-  readonly #watch: PromiseWatch = new PromiseWatch((isCertain) =>
-    isCertain ? this.#sequencer.refuseLateRace() : this.#sequencer.warnOfLateRace(),
-  )
+  readonly #watch: PromiseWatch = new PromiseWatch(() => this.#sequencer.refuseLateRace())
   readonly #names: OperationNames
   /** The encoded arguments of `flow.restart`. */
   #nextArguments: Uint8Array | undefined

@@ -1,22 +1,12 @@
-// Observes the promises of a workflow's code, to find races and rejections that nobody handles. A step cannot see either
-// from inside an async function. The hooks only observe, and are on only while a workflow's code may run.
+// Observes the promises of a workflow's code, to find the built-in races and rejections that nobody handles. A step cannot see
+// either from inside an async function. The hooks only observe, and are on only while a workflow's own code runs.
 import { nextTick } from 'node:process'
 import { promiseHooks } from 'node:v8'
 import { isError } from '../../../node/errors/is-error.ts'
 import { type CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { isAnyCancellationError } from '../../../node/scopes/cancellation-errors.ts'
-import { callerIn, callersOf } from '../format/call-site.ts'
-import { CustomRaces } from './custom-races.ts'
-import { UntracedBranches } from './untraced-branches.ts'
-import {
-  isPending,
-  isUnawaitedCall,
-  isUnusedResult,
-  Records,
-  type Role,
-  roleOf,
-  type Watched,
-} from './watched-promise.ts'
+import { builtInCallerOf } from '../format/call-site.ts'
+import { isPending, isUnusedResult, Records, type Role, roleOf, type Watched } from './watched-promise.ts'
 
 export interface DecidedRace {
   /** False if the winner is a function, or a library's promise. */
@@ -24,9 +14,6 @@ export interface DecidedRace {
   /** Whether it now has a pending loser that nothing else awaits, and that is no timer or signal. */
   readonly hasDroppedLoser: () => boolean
 }
-
-/** A library's race is at most so many frames above its calls of `then`. */
-const RACE_FRAMES = 40
 
 /** The watches of workflow functions whose code may be running, by their cancel scopes. */
 const active = new Map<CancelScope, PromiseWatch>()
@@ -42,10 +29,6 @@ export class PromiseWatch {
   tick = 0
   /** Set if branches may be going on after a failure has ended their `Promise.all`. Their steps are then no mistake. */
   mayHaveStragglers = false
-  readonly customRaces = new CustomRaces(() => this.#created.filter(isUnawaitedCall).length)
-  readonly #untraced = new UntracedBranches()
-  /** The operations that the code has called since the last answer. */
-  #called: Watched[] = []
   /** The combinators that have settled since the last answer. */
   #ended: Watched[] = []
   readonly #outerScope = currentScope()
@@ -59,14 +42,13 @@ export class PromiseWatch {
   /** The inputs of each `Promise.all` that has rejected. */
   #orphans: Watched[] = []
   #lastCombinator: Watched | undefined
-  /** Counts the ended steps that may settle this tick's last constructed promise. */
-  #lateRivals: number | undefined
+  #openRaces = 0
   #effects = 0
   #hasTick = false
-  readonly #onLateRace: (isCertain: boolean) => void
+  readonly #onLateRace: () => void
 
   /** @param onLateRace called if the code races steps that have ended. The first in the list would win. */
-  constructor(onLateRace: (isCertain: boolean) => void) {
+  constructor(onLateRace: () => void) {
     this.#onLateRace = onLateRace
   }
 
@@ -74,12 +56,14 @@ export class PromiseWatch {
     return this.#combinators.size > 0
   }
 
-  get isRacing(): boolean {
-    return this.customRaces.isOpen || this.#combinators.values().some(({ role }) => role === 'race')
+  /** Whether the code may be waiting for a combinator. A constructed promise without a handler joins no branches. */
+  get hasUsedCombinator(): boolean {
+    return this.#combinators.values().some(({ role, handlers }) => role !== 'custom' || handlers > 0)
   }
 
-  get mayBeRacing(): boolean {
-    return this.#untraced.exist
+  /** Whether a `Promise.race` or `Promise.any` is open. */
+  get isRacing(): boolean {
+    return this.#openRaces > 0
   }
 
   /** Whether a combinator has settled since the last answer. The running code may then be outside its branches. */
@@ -122,7 +106,6 @@ export class PromiseWatch {
   recordAnswer(): void {
     this.#catchRejections()
     this.#ended = []
-    this.#called = []
     this.isLate = false
     this.#activate()
   }
@@ -131,7 +114,6 @@ export class PromiseWatch {
   adopt<T>(promise: Promise<T>): Promise<T> {
     this.#activate()
     if (Records.of(promise) === undefined) this.#add(promise, undefined, 'operation')
-    this.#called.push(Records.of(promise)!)
     return promise
   }
 
@@ -140,9 +122,8 @@ export class PromiseWatch {
     return this.#outerScope.run(work)
   }
 
-  /** Runs an effect, which never rejects. @param isStep keeps the hooks on if a timer may wake a branch meanwhile */
-  pauseFor<T>(effect: () => Promise<T>, isStep: boolean): Promise<T> {
-    if (isStep && this.#combinators.values().some(({ role }) => role === 'custom')) return this.outside(effect)
+  /** Runs an effect with the hooks off. The effect never rejects. */
+  pauseFor<T>(effect: () => Promise<T>): Promise<T> {
     this.#effects += 1
     if (!this.#hasTick) this.#deactivate()
     return this.outside(async () => {
@@ -166,13 +147,10 @@ export class PromiseWatch {
     const scope = currentScope()
       .lineage()
       .find((one) => active.has(one))
-    if (scope === undefined) return
-    const watch = active.get(scope)!
-    // The `then` of a subclass can run any code, so its promises have no records. Its race handles the steps only later.
-    if (Object.getPrototypeOf(promise) !== Promise.prototype) return watch.#findCustomRace(watch.#called.at(-1))
-    const creator = handled === undefined ? callersOf(PromiseWatch.#onInit, 1)[0] : undefined
-    const one = watch.#add(promise, parent, roleOf(creator))
-    if (handled === undefined && one.role === 'plain') watch.#untraced.addCall(one, creator)
+    // The `then` of a subclass can run any code, so its promises have no records.
+    if (scope === undefined || Object.getPrototypeOf(promise) !== Promise.prototype) return
+    const role = handled === undefined ? roleOf(builtInCallerOf(PromiseWatch.#onInit)) : 'plain'
+    active.get(scope)!.#add(promise, parent, role)
   }
 
   static #onSettled(this: void, promise: Promise<unknown>): void {
@@ -184,7 +162,6 @@ export class PromiseWatch {
     const { parent, role, inputs } = one
     one.settledAt = ++settlements
     one.parent = undefined
-    this.#untraced.recordSettled(one)
     // For `await value`, V8 wraps the value in a child of the function's own promise. That child is no handler.
     if (parent !== undefined && isPending(parent)) {
       parent.handlers -= 1
@@ -193,6 +170,7 @@ export class PromiseWatch {
     }
     if (!this.#combinators.delete(one)) return
     this.#ended.push(one)
+    if (role === 'race') this.#openRaces -= 1
     if (role !== 'all' || !inputs!.some(isPending)) return
     this.#orphans = this.#orphans.concat(inputs!)
     this.mayHaveStragglers = true
@@ -203,48 +181,22 @@ export class PromiseWatch {
     const origin = parent?.origin ?? role
     const one: Watched = { promise, onSettled: this.#settle, role, origin, parent, inputs, handlers: 0, settledAt: 0 }
     Records.add(one)
-    this.#created.push(one)
+    // A timer may settle a constructed promise while the hooks are off. Our handler comes first, and switches them on.
+    if (role === 'custom') this.#observe(one)
+    else this.#created.push(one)
     if (inputs !== undefined || role === 'custom') this.#combinators.add(one)
-    if (role === 'custom') this.#addConstructed(one)
-    if (inputs !== undefined) this.customRaces.recordCombinator()
+    if (role === 'race') this.#openRaces += 1
     // A built-in combinator handles its inputs right after its creation.
     if (parent === undefined || parent === this.#lastCombinator) this.#lastCombinator = inputs && one
     else if (this.#lastCombinator !== undefined) this.#addInput(this.#lastCombinator, parent)
-    if (this.#lastCombinator === undefined) this.#findCustomRace(parent, one)
     this.#scheduleTick()
     return one
-  }
-
-  #addConstructed(one: Watched): void {
-    const frames = callersOf(PromiseWatch.#onInit, 2)
-    this.customRaces.recordConstructed(one, frames)
-    this.#untraced.addOpaque(one, callerIn(frames))
-    this.#lateRivals = 0
-  }
-
-  #findLateRace(handled: Watched): void {
-    if (this.#lateRivals === undefined || !isUnusedResult(handled)) return
-    const frames = callersOf(PromiseWatch.#onInit, RACE_FRAMES)
-    if (!frames.some((frame) => ['then', 'Promise'].includes(frame.getFunctionName() ?? ''))) return
-    this.#lateRivals += 1
-    if (this.#lateRivals === 2) this.#onLateRace(false)
-  }
-
-  /** Stack traces are costly, so this takes one only where several steps may be racing. */
-  #findCustomRace(handled: Watched | undefined, chain?: Watched): void {
-    if (handled === undefined || handled.origin === 'custom') return
-    if (!isPending(handled)) return this.#findLateRace(handled)
-    if (this.#called.length < (this.customRaces.isConstructing ? 1 : 2)) return
-    const frames = callersOf(PromiseWatch.#onInit, RACE_FRAMES)
-    this.customRaces.recordHandler(handled, frames, chain)
-    if (chain === undefined) this.#untraced.addOpaque(handled)
-    else if (frames[0]?.getFunctionName() === 'then') this.#untraced.addChain(chain, callerIn(frames))
   }
 
   #addInput(combinator: Watched, input: Watched): void {
     const { role, inputs } = combinator
     if (role === 'race' && isPending(combinator) && isUnusedResult(input) && inputs!.some(isUnusedResult))
-      this.#onLateRace(true)
+      this.#onLateRace()
     inputs!.push(input)
   }
 
@@ -275,8 +227,6 @@ export class PromiseWatch {
       this.#hasTick = false
       this.isLate = true
       this.tick += 1
-      this.customRaces.endTick()
-      this.#lateRivals = undefined
       this.#catchRejections()
       if (this.#effects > 0) this.#deactivate()
     })
@@ -284,21 +234,24 @@ export class PromiseWatch {
 
   /**
    * Gives a handler to each new promise that has none, because its rejection would end the process. A relay gets one too, and so
-   * does a combinator that a timer may settle while the hooks are off. A second handler on the others would end async stack traces.
+   * does a race, which may settle while the hooks are off. A second handler on the others would end async stack traces.
    */
   #catchRejections(): void {
-    for (const one of this.#created.splice(0)) {
-      if (one.handlers > 0 && one.role !== 'race' && one.role !== 'custom' && one.role !== 'relay') continue
-      const onSettled = (): void => {
-        if (isPending(one)) this.#settle(one)
-      }
-      const onRejected = (error: unknown): void => {
-        onSettled()
-        if (one.role === 'relay') this.#recordRelayed(error, one.settledAt)
-        if (one.handlers === 0 && !isAnyCancellationError(error)) this.#rejections.set(one, error)
-      }
-      void unwatched(() => one.promise.then(onSettled, onRejected))
+    for (const one of this.#created.splice(0))
+      if (one.handlers === 0 || one.role === 'race' || one.role === 'relay') this.#observe(one)
+  }
+
+  #observe(one: Watched): void {
+    const onSettled = (): void => {
+      if (one.role === 'custom') this.#activate()
+      if (isPending(one)) this.#settle(one)
     }
+    const onRejected = (error: unknown): void => {
+      onSettled()
+      if (one.role === 'relay') this.#recordRelayed(error, one.settledAt)
+      if (one.handlers === 0 && !isAnyCancellationError(error)) this.#rejections.set(one, error)
+    }
+    void unwatched(() => one.promise.then(onSettled, onRejected))
   }
 
   #recordRelayed(error: unknown, at: number): void {

@@ -61,8 +61,7 @@ export class Replay {
   get isBeforeOrderMark(): boolean {
     const [next] = this.#unused
     if (next === undefined) return false
-    const entry = this.#journal.operations.get(next)
-    return entry === undefined ? !this.#journal.hasOrderMark : entry.position === undefined
+    return (this.#journal.operations.get(next) ?? this.#journal).order === undefined
   }
 
   /** Whether the code must reach further stored operations before a new step may run. */

@@ -189,12 +189,6 @@ export class Sequencer {
     void this.replayMismatch(`${race} comes after the wave in which its steps have ended: ${RACE_CURE}`)
   }
 
-  /** A constructed promise may as well wait for all its steps, so this does not refuse it. */
-  warnOfLateRace(): void {
-    const place = showCallSite(currentSite())
-    this.#effects.warn(`may race steps${place} after their wave, so that the first in the list wins: ${RACE_CURE}`)
-  }
-
   /** Waits for the other branches after one branch's error has ended the function. Their next steps throw `Cancelled`. */
   async #untilCleanedUp(): Promise<void> {
     this.#steps.hasFunctionThrown = true
@@ -238,11 +232,11 @@ export class Sequencer {
 
   #runSteps(group: StepGroup): Promise<void> {
     this.#hasRunSteps = this.#effects.replay !== undefined
-    return this.#watch.pauseFor(() => this.#effects.runSteps(group, this.nurseries), true)
+    return this.#watch.pauseFor(() => this.#effects.runSteps(group, this.nurseries))
   }
 
   #perform(operation: Operation, nurseries: readonly string[]): Promise<OperationResult> {
-    return this.#watch.pauseFor(() => this.#effects.perform(operation, nurseries), false)
+    return this.#watch.pauseFor(() => this.#effects.perform(operation, nurseries))
   }
 
   #halt(): void {

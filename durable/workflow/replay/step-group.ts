@@ -4,8 +4,8 @@
 // calls before any of them is answered, as in a `Promise.all`. Each step commits when it ends, but the answers wait until all
 // have ended, and then come as one *wave*. So the code sees the same order in a replay, where all results are there at once.
 // A *branch* is one of the code's concurrent chains of awaits. The steps that the branches call next form the next group.
-// A *shield* is a call of `flow.shield`: clean-up that ignores cancels. The *order mark* is a journal entry after which a run
-// no longer answers in the order of release 0.6.0. New runs also lack it until they need it: see `isAfterOrderMark`.
+// A *shield* is a call of `flow.shield`: clean-up that ignores cancels. An *order mark* is a journal entry after which a run
+// no longer answers in the order of earlier releases. New runs also lack it until they need it: see `isAfterOrderMark`.
 //
 // The phases come in this order. A group skips each phase that it does not need: see `NEEDS_PHASE`.
 //
@@ -73,11 +73,16 @@ export function isShielded({ operation }: GroupStep): boolean {
 }
 
 /**
- * Whether a step was stored after the journal's `ORDER_MARK`. Steps before that entry are answered as in release 0.6.0. The
- * driver stores the entry with the first group whose order would differ, such as a race or a failure among several steps.
+ * Whether a step was stored after an order mark. Steps before any mark are answered as in release 0.6.0. The driver stores
+ * `ORDER_MARK` with the first group that has several steps or holds a shield.
  */
 export function isAfterOrderMark({ result }: GroupStep): boolean {
-  return result?.position !== undefined
+  return result?.order !== undefined
+}
+
+/** Whether a step was stored during a race. */
+export function isInRace({ result }: GroupStep): boolean {
+  return result?.group?.[3] === true
 }
 
 /** A step by itself is a group of one. */
@@ -98,8 +103,8 @@ export class StepGroup {
   #lastAt = 0
   readonly #replay: Replay
   readonly #watch: PromiseWatch
+  readonly #names = new Set<string>()
   #isRace = false
-  #mayBeRace = false
 
   constructor(lastWave: WaveSummary, replay: Replay, watch: PromiseWatch) {
     this.lastWave = lastWave
@@ -107,19 +112,19 @@ export class StepGroup {
     this.#watch = watch
   }
 
-  /** Whether a race may have been open when any of the steps ended. The steps are then answered in the order of their ends. */
-  get mayBeRace(): boolean {
-    this.#isRace ||= this.#watch.isRacing
-    this.#mayBeRace ||= this.#isRace || this.#watch.mayBeRacing
-    return this.#mayBeRace
-  }
-
   /** Stored with each step, so that a replay can gather the same group. A single step needs no mark. */
   get mark(): GroupMark | undefined {
     const { steps } = this
     if (steps.length === 1) return undefined
-    const mark = [steps[0]!.operation.id, steps.length, Math.floor(this.#lastAt - this.#firstAt)] as const
-    return this.mayBeRace ? [...mark, this.#isRace] : mark
+    this.#isRace ||= this.#watch.isRacing
+    const isNumberedByEnds = this.lastWave.hasBranches && this.#names.size < steps.length
+    return [
+      steps[0]!.operation.id,
+      steps.length,
+      Math.floor(this.#lastAt - this.#firstAt),
+      this.#isRace,
+      isNumberedByEnds,
+    ]
   }
 
   get hasEnded(): boolean {
@@ -140,6 +145,7 @@ export class StepGroup {
   add(step: GroupStep): void {
     if (this.steps.length > 0) this.#lastAt = performance.now()
     this.steps.push(step)
+    this.#names.add(step.code.name)
     this.changed.notify()
   }
 

@@ -1,11 +1,14 @@
 // Forms groups of the steps that a workflow's code calls, and answers them in an order that every replay repeats. Read
 // step-group.ts first: it has the terms and the phases.
 //
-//   wave                       order of its answers
-//   without a failure or race  as the steps were called
-//   with a failure             the successes that ended before the first failure, the failures, the other successes
-//   in what may be a race      one at a time, as the steps ended
-//   before the order mark      the successes as they were called. Failures beside them are held, as in release 0.6.0.
+// A wave's steps are answered in the order of their ends, and the code reacts to each before it gets the next. Outside a
+// race, the first failure comes together with all that ended after it, so that a `catch` knows what it has to undo.
+// The groups that earlier releases have stored keep their order:
+//
+//   stored wave                        order of its answers
+//   before any order mark              the successes as they were called. Failures beside them are held.
+//   by 0.7.0, in what may be a race    one at a time, as the steps ended
+//   by 0.7.0, otherwise                the successes before the first failure, the failures, the other successes
 //
 // A *held* failure or `flow.shield` waits for the other branches: usually until a turn has brought no further step.
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -17,7 +20,15 @@ import { HeldShields } from './held-shields.ts'
 import type { OperationResult } from '../format/journal.ts'
 import { afterMicrotasks, type DecidedRace, type PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
-import { type GroupStep, hasFailed, isAfterOrderMark, isShielded, StepGroup, type WaveSummary } from './step-group.ts'
+import {
+  type GroupStep,
+  hasFailed,
+  isAfterOrderMark,
+  isInRace,
+  isShielded,
+  StepGroup,
+  type WaveSummary,
+} from './step-group.ts'
 
 /** A replay waits this long for the rest of a stored group, plus twice the time that its calls first took. @limit Internal */
 const GATHER_MS = 1_000
@@ -29,6 +40,9 @@ const MAX_SHIELD_WAVES = 5
 
 export const RACE_CURE =
   'race single steps right after their calls, or race children with flow.nursery(name, body, { first: true })'
+
+/** Steps that are answered in one microtask. */
+type Part = readonly GroupStep[]
 
 interface StepsHost {
   /** Resolves when the operations before a group have ended. */
@@ -147,7 +161,7 @@ export class Steps {
     if (group.tryEnter('yielding')) await this.#yieldToCode(group)
     if (group.tryEnter('aligning')) await nextTurn()
     if (group.tryEnter('gathering')) await this.#gather(group)
-    if (this.#hasSplitGroup) await this.#refuseSplitRace(group)
+    if (this.#hasSplitGroup) await this.#refuseSplit(group)
     this.#replay.closeGroup(group.steps.length)
     if (this.hasFunctionThrown) this.#cancel(group)
     this.#skipReplacements(group)
@@ -164,10 +178,15 @@ export class Steps {
     // Held shields need not wait for this group in two cases. After a cancel, steps outside shields have no effect. And a
     // shield that races against the group would lose by waiting.
     const hasNoEffect = lastWave.isCancelled && lastWave.isAfterOrderMark && !group.steps.some(isShielded)
-    const isShieldRacing = group.holdsShield && this.#watch.isRacing && this.#hasShieldInBranch
+    const isShieldRacing = group.holdsShield && this.#isRacing(group) && this.#hasShieldInBranch
     if (!hasNoEffect && !isShieldRacing) return
     this.#releaseNext()
     await afterMicrotasks()
+  }
+
+  /** The hooks do not see a race by hand. If release 0.7.0 has stored one, its shield's steps are still missing from the group. */
+  #isRacing({ steps }: StepGroup): boolean {
+    return this.#watch.isRacing || (steps.some(isInRace) && !this.#replay.isGathered(steps.length))
   }
 
   /**
@@ -201,13 +220,12 @@ export class Steps {
     if (!isGathered()) this.#hasSplitGroup = true
   }
 
-  /** Refuses changed code that splits a stored race with steps of one name, because their results could swap. */
-  async #refuseSplitRace({ steps }: StepGroup): Promise<void> {
-    const split = steps.filter((step) => isInOrderOfEnds(step) && steps.length < step.result!.group![1])
-    const raced = split.find(({ operation }) => numberOf(operation.id) > 1)
-    if (raced !== undefined)
+  /** Refuses changed code that splits a stored group, if its steps of one name could then swap their results. */
+  async #refuseSplit({ steps }: StepGroup): Promise<void> {
+    const split = steps.find((step) => isNumberedByEnds(step) && steps.length < step.result!.group![1])
+    if (split !== undefined)
       await this.#host.replayMismatch(
-        `its steps '${raced.code.name}' were numbered in a race, or what may be one, and the code no longer calls them together, which could swap their results: keep them together until this run has ended`,
+        `the code no longer calls '${split.code.name}' together with the steps beside it. Those of one name were numbered as earlier steps ended, and could swap their results: keep them together until this run has ended`,
       )
   }
 
@@ -231,7 +249,7 @@ export class Steps {
       else this.#host.onResult(step.result)
     }
     if (this.#lastWave.isAfterOrderMark) {
-      this.#countWaveForShields()
+      this.#countWaveForShields(wave)
       this.answering = this.#answerInParts([...this.#heldFailures.splice(0), ...wave])
     } else this.#answerBeforeOrderMark(wave)
     if (this.#holdsAny) void this.#releaseUnlessStepsFollow()
@@ -249,8 +267,9 @@ export class Steps {
     this.#holdsNewShields = isAfterMark ? mayHaveOtherBranches || this.#holdsAny : mayHaveOtherBranches && !isCancelled
   }
 
-  #countWaveForShields(): void {
-    if (!this.#hasShieldInBranch) return
+  #countWaveForShields(wave: readonly GroupStep[]): void {
+    // Release 0.7.0 has also taken an unused promise for a join of branches.
+    if (!this.#hasShieldInBranch || (wave.some(isInOrderOfEnds) && !this.#watch.hasUsedCombinator)) return
     // The shield will begin beside other branches. A sleep or another wait inside it must let those branches finish first.
     this.#watch.mayHaveStragglers = true
     this.#heldShields.countWave()
@@ -259,9 +278,9 @@ export class Steps {
   /** Answers a wave after the order mark. The code reacts to each part before it gets the next. */
   async #answerInParts(wave: readonly GroupStep[]): Promise<void> {
     for (const step of wave) this.#host.onAnswer(step)
-    const byEnd = wave.toSorted((a, b) => (a.result!.position ?? 0) - (b.result!.position ?? 0))
-    if (wave.some(isInOrderOfEnds)) await this.#answerRace(byEnd)
-    else for (const part of splitAtFailure(wave, byEnd)) await this.#answerPart(part)
+    if (wave.some(isInOrderOfEnds)) await this.#answerFairly(partsByEnd(wave))
+    else if (wave.some(mayHaveRaced)) await this.#answerFairly(sortAfterMark(wave).map((step) => [step]))
+    else for (const part of partsByCall(wave)) await this.#answerPart(part)
     // A shield decides what to undo, so it comes after the answers.
     if (this.#heldShields.releaseDue()) {
       this.#watch.recordAnswer()
@@ -271,20 +290,19 @@ export class Steps {
   }
 
   /**
-   * Answers one step at a time, so that the first to end wins. Then refuses an unfair race: a branch was ahead, and may have
-   * lost only because its next step had to wait for this wave.
+   * Answers the parts in turn. Then refuses an unfair race: a branch was ahead, and may have lost only because its next step
+   * had to wait for this wave.
    */
-  async #answerRace(byEnd: readonly GroupStep[]): Promise<void> {
+  async #answerFairly(parts: readonly Part[]): Promise<void> {
     const doubtful: DecidedRace[] = []
     let delayed: GroupStep | undefined
-    for (const step of byEnd) {
+    for (const part of parts) {
       delayed = this.group?.steps[0]
-      await this.#answerPart([step])
+      await this.#answerPart(part)
       if (delayed !== undefined) doubtful.push(...this.#watch.decidedRaces)
     }
     const unfair = doubtful.filter(({ hasDroppedLoser }) => hasDroppedLoser())
-    const mayBeUnfair = delayed !== undefined && this.#watch.customRaces.isOpen
-    if (unfair.length === 0 && !mayBeUnfair) return
+    if (unfair.length === 0) return
     const { name, site } = delayed!.code
     const text = `has delayed the step '${name}'${showCallSite(site)} until the end of a race, which its branch may have lost for that reason: ${RACE_CURE}`
     // Libraries race whole functions to limit how many run. Any winner is right then.
@@ -292,7 +310,7 @@ export class Steps {
     else this.#host.warn(text)
   }
 
-  async #answerPart(part: readonly GroupStep[]): Promise<void> {
+  async #answerPart(part: Part): Promise<void> {
     if (part.length === 0) return
     this.#watch.recordAnswer()
     for (const { answer, result } of part) answer(result!)
@@ -348,19 +366,40 @@ export class Steps {
   }
 }
 
-/**
- * Splits a wave into the successes that ended before its first failure, and the rest with the failures in front. Successes keep
- * the order of their calls. The earlier successes go first, because a `catch` can undo only what it knows to have succeeded.
- */
-function splitAtFailure(byCall: readonly GroupStep[], byEnd: readonly GroupStep[]): [GroupStep[], GroupStep[]] {
+function partsByEnd(wave: readonly GroupStep[]): Part[] {
+  const byEnd = wave.toSorted((a, b) => (a.result!.position ?? 0) - (b.result!.position ?? 0))
+  const failureAt = wave.some(isInRace) ? -1 : byEnd.findIndex(hasFailed)
+  if (failureAt === -1) return byEnd.map((step) => [step])
+  return [...byEnd.slice(0, failureAt).map((step) => [step]), byEnd.slice(failureAt)]
+}
+
+/** The order of release 0.7.0: the successes that ended before the first failure, and the rest with the failures in front. */
+function partsByCall(wave: readonly GroupStep[]): Part[] {
+  const byEnd = sortAfterMark(wave)
   const failures = byEnd.filter(hasFailed)
-  const earlier = new Set(failures.length === 0 ? byCall : byEnd.slice(0, byEnd.indexOf(failures[0]!)))
-  const later = byCall.filter((step) => !earlier.has(step) && !hasFailed(step))
-  return [byCall.filter((step) => earlier.has(step)), [...failures, ...later]]
+  const earlier = new Set(failures.length === 0 ? wave : byEnd.slice(0, byEnd.indexOf(failures[0]!)))
+  const later = wave.filter((step) => !earlier.has(step) && !hasFailed(step))
+  return [wave.filter((step) => earlier.has(step)), [...failures, ...later]]
+}
+
+/** Sorts steps by their ends as release 0.7.0 does, which leaves those before its mark in the order of their calls. */
+function sortAfterMark(wave: readonly GroupStep[]): GroupStep[] {
+  const positionOf = (step: GroupStep): number => (isAfterOrderMark(step) ? step.result!.position! : 0)
+  return wave.toSorted((a, b) => positionOf(a) - positionOf(b))
 }
 
 function isInOrderOfEnds({ result }: GroupStep): boolean {
+  return result?.order === 'ends'
+}
+
+/** Only for a step that release 0.7.0 has stored. */
+function mayHaveRaced({ result }: GroupStep): boolean {
   return result?.group?.[3] !== undefined
+}
+
+/** Release 0.7.0 has not stored this, so any later step of a name in its races counts. */
+function isNumberedByEnds(step: GroupStep): boolean {
+  return step.result?.group?.[4] ?? (mayHaveRaced(step) && numberOf(step.operation.id) > 1)
 }
 
 function isCancellable(step: GroupStep): boolean {

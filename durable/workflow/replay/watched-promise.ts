@@ -62,15 +62,9 @@ export function isUnusedResult(one: Watched): boolean {
   return one.origin === 'operation' && !isPending(one) && one.handlers === 1
 }
 
-/** Whether a promise is the pending result of an async function, and nothing awaits it. */
-export function isUnawaitedCall(one: Watched): boolean {
-  return one.role === 'plain' && one.parent === undefined && one.handlers === 0 && isPending(one)
-}
-
+/** @param creator the built-in function that has created the promise, if any */
 export function roleOf(creator: NodeJS.CallSite | undefined): Role {
-  const isBuiltIn = creator?.getLineNumber() === null
-  if (!isBuiltIn) return 'plain'
   // This serves `for await` over a list of promises.
-  if (creator.getTypeName() === 'Async-from-Sync Iterator') return 'relay'
-  return ROLES.get(creator.getFunctionName()) ?? 'plain'
+  if (creator?.getTypeName() === 'Async-from-Sync Iterator') return 'relay'
+  return ROLES.get(creator?.getFunctionName()) ?? 'plain'
 }
