@@ -1,6 +1,6 @@
 // A replica's part in running workflows. Only an actor that serves one loads this.
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
-import { showActor } from '../../node/errors/errors.ts'
+import { GreenroomError, showActor } from '../../node/errors/errors.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { choose } from '../../patterns/service/balancer.ts'
 import type { Member } from '../../patterns/service/member.ts'
@@ -34,6 +34,7 @@ import { Follower } from './driver/follower.ts'
 import { applyMessage, type Message } from './functions.ts'
 import type { Inbox } from './inbox/inbox.ts'
 import { onceHost } from './once/once-host.ts'
+import { whyNoTraces } from './format/call-site.ts'
 import type { LoadTimer } from './format/journal.ts'
 import { decodeRun, LocalCalls, refOf, type RunRef } from './format/local-calls.ts'
 import type { Assignment } from './format/operation-types.ts'
@@ -80,7 +81,10 @@ export class Runs implements RunHost {
   /** Set in PostgreSQL, where applications' transactions can make requests to runs. */
   #inbox: Inbox | undefined
 
+  /** @throws GreenroomError `NO_STACK_TRACES` */
   constructor(options: RunsOptions) {
+    const problem = whyNoTraces()
+    if (problem !== undefined) throw new GreenroomError('NO_STACK_TRACES', problem)
     const { runtime, store, upkeeps, owners, liveness, clock } = options
     const { heartbeat } = liveness
     const isOwn = (ref: RunRef): boolean => this.#isOwn(ref)

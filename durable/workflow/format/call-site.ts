@@ -52,6 +52,12 @@ export function currentBranch(): number[] {
   return framesAbove(currentBranch, DEEP_FRAMES).flatMap((frame) => frame.getPromiseIndex() ?? [])
 }
 
+/** Says why this process cannot read its call stack, if it cannot. A race would then pass for a plain promise. */
+export function whyNoTraces(): string | undefined {
+  if (framesAbove(whyNoTraces, 1).length === 1) return undefined
+  return 'workflows must trace calls, but this process cannot set Error.prepareStackTrace or Error.stackTraceLimit: serve them without --frozen-intrinsics, or whatever else locks those'
+}
+
 function framesAbove(callee: (...args: never[]) => unknown, limit: number): NodeJS.CallSite[] {
   const holder: { stack?: string | NodeJS.CallSite[] } = {}
   const capture = (): typeof holder.stack => {

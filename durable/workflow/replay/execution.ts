@@ -8,7 +8,7 @@ import { checkName, joinId, retriedId } from '../../kind/run-names.ts'
 import { describeUnknownSignal } from '../../kind/workflow-definition.ts'
 import { looksLikeTimestamp } from '../../transaction/due-time.ts'
 import { Branches, type Surroundings } from './branches.ts'
-import { currentSite, showCallSite } from '../format/call-site.ts'
+import { currentSite, showCallSite, whyNoTraces } from '../format/call-site.ts'
 import { type Effects, valueOf } from './effects.ts'
 import { ErrorPlaces } from '../format/error-places.ts'
 import {
@@ -64,6 +64,9 @@ export class Execution {
 
   /** Never settles. The function's end goes to `finish`, `restart` or `replayMismatch` of the effects. */
   async run(): Promise<never> {
+    // The program may have frozen `Error` since this replica started.
+    const noTraces = whyNoTraces()
+    if (noTraces !== undefined) return await this.#effects.replayMismatch(noTraces)
     const call = (): unknown => this.#kind.workflow!.fn(this.#flow(), ...this.#journal.args)
     // Branches can outlast the function, so they need its scope until they are closed.
     const outcome = await this.#branches.run(WHOLE_RUN, async () => {
