@@ -66,7 +66,7 @@ export interface RunMessages extends RunRequests {
 
 export interface QueueMessages {
   /** From a dispatcher, for the row of the window. */
-  $claimWindow: (epoch: string) => StoredWindow
+  $claimWindow: (epoch: string, scan: string | undefined) => StoredWindow
   $storeWindow: (window: StoredWindow, page: readonly SpentToken[] | undefined) => boolean
   /** From any replica, for the row of the pauses. */
   $pause: (tenant: string | undefined) => void

@@ -17,6 +17,8 @@ export interface StoredWindow {
   readonly entries: readonly PendingGrant[]
   /** The key of the tenant that has had the last turn. Release 0.6.0 stores none. */
   readonly lastTenant?: string | undefined
+  /** The random id of the dispatcher's last scan for the runs of rivals. While it changes, they do not take over. */
+  readonly scan?: string | undefined
   /** The log of spent tokens, by the store's clock: these pages of the row, and then `tail`. */
   readonly firstPage: number
   readonly endPage: number

@@ -13,6 +13,7 @@ import type { Kind } from '../../kind/kind.ts'
 import { ENTITY_POLL_MS } from '../../kind/protocol.ts'
 import { MAX_SLOTS } from '../../kind/workflow-definition.ts'
 import { storeTask } from '../../store/retry-log.ts'
+import { newId } from '../../transaction/turn.ts'
 import { refOf } from '../format/local-calls.ts'
 import type { PendingGrant } from '../format/queue-state.ts'
 import { type RunningRun, slotOf } from '../format/run.ts'
@@ -34,6 +35,8 @@ const TAKE_MS = 5_000
 /** A tenant without runs is evicted from memory this long after its last grant. */
 const IDLE_TENANT_MS = 10_000
 const EVICTIONS_AT_ONCE = 2_048
+/** A dispatcher that has taken its queue back from a rival keeps it for this long, and serves the rival's runs too. @limit Internal */
+const DISPUTED_TERM_MS = 30_000
 
 /** What a dispatcher needs of its replica. */
 interface DispatcherHost {
@@ -63,6 +66,8 @@ export class Dispatcher {
   readonly #grants: PendingGrants
   readonly #fences: TenantFences
   readonly #checks: BackgroundTask
+  /** By `performance.now()`. */
+  #termEndsAt = 0
   #mustCheckAllSlots = false
   #isDispatchScheduled = false
   #tokenExpiry: { readonly at: number; readonly timer: ReturnType<typeof startTimer> } | undefined
@@ -102,8 +107,10 @@ export class Dispatcher {
   }
 
   /** Counts the slots and tokens that earlier dispatchers have granted, and only then grants more. @throws StoreFailed */
-  async takeOver(): Promise<void> {
+  async takeOver(hasRival: boolean): Promise<void> {
     const { finder, kind } = this.#context
+    if (hasRival) this.#termEndsAt = performance.now() + DISPUTED_TERM_MS
+    this.#scanDuringTerm()
     // 1. Store a new epoch, so that the previous dispatcher cannot add to its pending grants.
     const { grants, tokens } = await this.#grants.claim()
     for (const token of tokens) this.#rates.adopt(token)
@@ -331,9 +338,18 @@ export class Dispatcher {
   async #check(): Promise<number> {
     // A silent replica may answer again, which no hint reports.
     this.dispatchSoon()
+    this.#scanDuringTerm()
     await this.#checkSlots()
     await this.#evictTenants()
     return CHECK_MS
+  }
+
+  /** No hint reports the runs that a rival's side queues. The stored id shows the rival that they are found. */
+  #scanDuringTerm(): void {
+    if (performance.now() >= this.#termEndsAt) return
+    this.#backlog.scan()
+    this.#grants.scan = newId()
+    this.#grants.writeNow()
   }
 
   async #checkSlots(): Promise<void> {

@@ -26,6 +26,8 @@ type GrantedRequest = Pick<SlotRequest, 'key' | 'id' | 'tenant' | 'needsToken'>
 export class PendingGrants {
   /** The tenant after which the next dispatcher resumes the round robin. The next write stores it. */
   lastTenant: string | undefined
+  /** The id of the last scan for the runs of rivals. The claim or the next write stores it. */
+  scan: string | undefined
   readonly #context: QueueContext
   readonly #rates: Rates
   readonly #turns: RoundRobin
@@ -62,7 +64,7 @@ export class PendingGrants {
   /** Fences out the previous dispatcher, and returns its pending grants and spent tokens. @throws StoreFailed */
   async claim(): Promise<{ grants: readonly PendingGrant[]; tokens: readonly SpentToken[] }> {
     const { calls, kind } = this.#context
-    const stored = await calls.callOnce(refOf(kind(), WINDOW_KEY), '$claimWindow', this.#epoch)
+    const stored = await calls.callOnce(refOf(kind(), WINDOW_KEY), '$claimWindow', this.#epoch, this.scan)
     this.lastTenant = stored.lastTenant
     return { grants: stored.entries, tokens: await this.#tokenLog.open(stored) }
   }
@@ -116,7 +118,7 @@ export class PendingGrants {
     const ids = new Set(entries.map(([, id]) => id))
     this.#stored = this.#stored.intersection(ids)
     const { log, page } = this.#tokenLog.advance(this.#rates.periodMs)
-    const window = { epoch: this.#epoch, entries, lastTenant: this.lastTenant, ...log }
+    const window = { epoch: this.#epoch, entries, lastTenant: this.lastTenant, scan: this.scan, ...log }
     const isOwn = await calls.call(refOf(kind(), WINDOW_KEY), '$storeWindow', window, page)
     scope.throwIfCancelled()
     if (!isOwn) return this.#onDeposed()

@@ -41,8 +41,10 @@ const QUEUE_AUDIT_MS = 30_000
 const REPORT_LOSS_MS = 250
 /** A resync is repeated after at least this long, because a commit that seemed to fail may still reach the store. */
 const LATE_COMMIT_MS = 1_000
-/** Replicas that share a store and cannot see each other take turns as the dispatcher, for about this long. */
+/** A deposed dispatcher that is still elected has a rival: a replica that shares its store and cannot see it. It waits about this long. */
 const DISPUTE_MS = 1_000
+/** It then leaves the queue to that rival, until the rival has not scanned for this long. @limit Internal */
+const RIVAL_SILENCE_MS = 2_000
 
 export interface QueueOptions extends Pick<QueueContext, 'store' | 'calls' | 'finder'> {
   readonly runtime: ActorRuntime
@@ -69,6 +71,8 @@ export class Queue {
   #dispatcher: Dispatcher | undefined
   /** The dispatcher that was running when this replica began to stop. Its fences are removed after the drain. */
   #lastDispatcher: Dispatcher | undefined
+  /** Set if this replica has been deposed since its election. `scan` is the rival's last that it has seen. */
+  #rival: { scan?: string | undefined } | undefined
   #hasLoss = false
   #polledStamp: string | undefined
   #hasUnauditedChange = false
@@ -189,6 +193,7 @@ export class Queue {
     const hasNewCode = this.#dispatcher !== undefined && this.#dispatcher.kind !== this.#context.kind()
     if (elected === this.#elected && !hasNewCode) return elected
     this.#elected = elected
+    this.#rival = undefined
     this.#stopDispatcher()
     this.resyncSoon()
     return elected
@@ -248,10 +253,17 @@ export class Queue {
   async #takeOverIfUsed(): Promise<number | void> {
     const isVacant = (): boolean => this.#peers.isSelf(this.#refreshElection()) && this.#dispatcher === undefined
     if (performance.now() < this.#nextTakeoverAt) return this.#nextTakeoverAt - performance.now()
-    if (!isVacant() || !(await this.#isUsed()) || !isVacant()) return
+    if (!isVacant()) return
+    const { window }: QueueState = await this.#context.calls.load(pathOf(this.#options.workflow, WINDOW_KEY))
+    if (this.#rival !== undefined && window?.scan !== this.#rival.scan) {
+      this.#rival.scan = window?.scan
+      this.#nextTakeoverAt = performance.now() + RIVAL_SILENCE_MS
+      return RIVAL_SILENCE_MS
+    }
+    if (!(await this.#isUsed(window)) || !isVacant()) return
     this.#dispatcher = this.#newDispatcher()
     try {
-      await this.#dispatcher.takeOver()
+      await this.#dispatcher.takeOver(this.#rival !== undefined)
     } catch (error) {
       this.#stopDispatcher()
       throw error
@@ -259,9 +271,8 @@ export class Queue {
   }
 
   /** Whether runs are queued, or an earlier dispatcher has left pending grants or tenants' rows to delete. */
-  async #isUsed(): Promise<boolean> {
-    const { calls, finder, kind } = this.#context
-    const { window }: QueueState = await calls.load(pathOf(kind().name, WINDOW_KEY))
+  async #isUsed(window: QueueState['window']): Promise<boolean> {
+    const { finder, kind } = this.#context
     if (window !== undefined && window.entries.length > 0) return true
     const queued = await finder.queued(kind(), { gte: QUEUE_PREFIX, lt: `${QUEUE_PREFIX}~` }, 1).next()
     return queued.done !== true || (await tenantsWithRow(this.#context).next()).done !== true
@@ -277,6 +288,7 @@ export class Queue {
       send: (worker, take) => (this.#peers.isSelf(worker) ? this.#take(take) : this.#peers.tell(worker, take)),
       onDeposed: () => {
         this.#stopDispatcher()
+        this.#rival = {}
         this.#nextTakeoverAt = performance.now() + jitter(DISPUTE_MS)
         this.#takeovers.wake()
       },

@@ -24,8 +24,8 @@ export class QueueRow extends WorkflowRow {
 }
 
 /** Stores a new dispatcher's epoch, which fences out the previous dispatcher. Returns the stored grants and tokens. */
-export function claimWindow({ state }: QueueRow, epoch: string): StoredWindow {
-  state.window = { entries: [], firstPage: 0, endPage: 0, tail: [], ...state.window, epoch }
+export function claimWindow({ state }: QueueRow, epoch: string, scan: string | undefined): StoredWindow {
+  state.window = { entries: [], firstPage: 0, endPage: 0, tail: [], ...state.window, epoch, scan }
   return state.window
 }
 
