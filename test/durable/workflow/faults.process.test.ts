@@ -5,7 +5,7 @@ import { whyNoPostgres } from '../../support/postgres.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { fixedSeeds } from '../../support/seeds.ts'
 import { treesInMesh, treesInProcesses } from './fault-laws.ts'
-import { compareWithPlainCode } from './plain-code.ts'
+import { bundledPlay, compareWithPlainCode } from './plain-code.ts'
 
 const folder = useRuntimeDir()
 const options = { timeout: deadline(240_000) }
@@ -34,3 +34,7 @@ test.each(fixedSeeds(1))(
     expect(await compareWithPlainCode(seeded(seed), 60)).toBeGreaterThan(10)
   },
 )
+
+test.each(fixedSeeds(1))('a minified bundle agrees with plain code too, with seed %i', options, async (seed) => {
+  expect(await compareWithPlainCode(seeded(seed), 60, await bundledPlay(folder.path))).toBeGreaterThan(10)
+})

@@ -4,7 +4,7 @@ import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { searchSeeds } from '../../support/seeds.ts'
 import { treesInMesh, treesInProcesses, whyNotPlayable } from './fault-laws.ts'
-import { compareWithPlainCode } from './plain-code.ts'
+import { bundledPlay, compareWithPlainCode } from './plain-code.ts'
 import { type Fault, FAULTS } from './tree-faults.ts'
 import type { Law } from './tree-laws.ts'
 
@@ -46,3 +46,7 @@ test.each(searchSeeds(2))(
     expect(await compareWithPlainCode(seeded(seed), 500)).toBeGreaterThan(10)
   },
 )
+
+test.each(searchSeeds(1))('a minified bundle agrees with plain code too, with seed %i', options, async (seed) => {
+  expect(await compareWithPlainCode(seeded(seed), 500, await bundledPlay(folder.path))).toBeGreaterThan(10)
+})

@@ -10,11 +10,12 @@ export const TURN_TENANTS = 30
 const STALL_MS = 100
 /** A quiet dispatcher stores this many grants ahead, and sends those without another write. */
 const UNSTORED_TURNS = 4
-/** The dispatcher can change when a replica stops, and again when its successor joins. */
+/** The dispatcher can change when a replica stops, and again when its successor joins. In a split, each side takes it once. */
 const TAKEOVERS_PER_CHANGE = 2
+/** In a split, the other side may take over once more after each such term. */
+const DISPUTED_TERM_MS = 30_000
 
 export type PauseMark = 'paused' | 'resumed'
-/** In between, replicas that cannot see each other take over the dispatcher about once a second. */
 export type SplitMark = 'split' | 'healed'
 
 interface Witnessed {
@@ -70,18 +71,19 @@ export function* outOfTurn(events: readonly Witnessed[]): Generator<object> {
   const turns: string[] = []
   /** By tenant, since the last change of replicas. */
   let repeats: Map<string, number> | undefined
-  let isSplit = false
+  let splitAt: number | undefined
   for (const event of events) {
-    if (event.type === 'split' || event.type === 'healed') isSplit = event.type === 'split'
-    if (event.type === 'unhealthy') repeats = new Map()
+    if (event.type === 'split') splitAt = event.at
+    if (event.type === 'healed') splitAt = undefined
+    if (['unhealthy', 'split', 'healed'].includes(event.type)) repeats = new Map()
     if (!isOfJob(event) || event.workflow !== 'turnJob' || event.type !== 'job begins') continue
     const { tenant, key } = event
     const isRepeat = turns.slice(-UNSTORED_TURNS).includes(tenant)
     turns.push(tenant)
-    if (isRepeat && isSplit) continue
     if (isRepeat && repeats !== undefined) {
       repeats.set(tenant, (repeats.get(tenant) ?? 0) + 1)
-      if (repeats.get(tenant)! <= TAKEOVERS_PER_CHANGE) continue
+      const terms = Math.floor((event.at - (splitAt ?? event.at)) / DISPUTED_TERM_MS)
+      if (repeats.get(tenant)! <= TAKEOVERS_PER_CHANGE + terms) continue
     }
     const { size } = served.set(tenant, new Set(served.get(tenant)).add(key)).get(tenant)!
     const close = [...served.values()].filter((keys) => keys.size >= size - 2).length

@@ -1,71 +1,24 @@
 // Random programs without races, which run both as a workflow and as plain JavaScript.
+import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { build } from 'rolldown'
 import { expect } from 'vitest'
-import type { Flow } from '../../../index.ts'
-import { type Rng, wholeBetween } from '../../simulator/rng.ts'
+import type { Rng } from '../../simulator/rng.ts'
+import { type Host, type Part, play, WORKERS } from './fixtures/programs.ts'
+import { randomPart, WITHOUT_RACES } from './random-programs.ts'
 import { declare, range, serve } from './support.ts'
 
-const WORKERS = 3
-const ITEMS = 30
-
-type Part =
-  | { type: 'step'; fails: boolean; turns: number }
-  | { type: 'throw' }
-  | { type: 'sequence' | 'all' | 'allSettled' | 'catch' | 'finally'; parts: Part[] }
-  /** Workers take items until one has failed. */
-  | { type: 'pool'; failsAt: number; cleansUp: boolean }
-
-interface Host {
-  step(place: string, fails?: boolean, turns?: number): Promise<string>
-  shield: Flow['shield']
-}
-
-function randomPart(random: Rng, depth: number, isOnly = true): Part {
-  const choice = random()
-  // Beside the branches of a failed `Promise.all`, a worker's shield waits for all others.
-  if (choice < 0.2) return { type: 'pool', failsAt: wholeBetween(random, 0, 8), cleansUp: isOnly && random() < 0.7 }
-  if (choice < 0.24) return { type: 'throw' }
-  if (depth === 0 || choice < 0.35) return { type: 'step', fails: random() < 0.2, turns: wholeBetween(random, 0, 9) }
-  const type = (['sequence', 'all', 'all', 'allSettled', 'catch', 'finally'] as const)[wholeBetween(random, 0, 5)]!
-  return { type, parts: range(wholeBetween(random, 2, 3)).map(() => randomPart(random, depth - 1, false)) }
-}
-
-async function play(host: Host, part: Part, place: string): Promise<unknown> {
-  if (part.type === 'step') return await host.step(place, part.fails, part.turns)
-  if (part.type === 'throw') throw new RangeError(place)
-  if (part.type === 'pool') return await playPool(host, part, place)
-  const each = (one: Part, at: number) => play(host, one, `${place}.${at}`)
-  if (part.type === 'all') return await Promise.all(part.parts.map(each))
-  if (part.type === 'allSettled')
-    return (await Promise.allSettled(part.parts.map(each))).map((one) => 'value' in one && one.value)
-  const sequence = inTurn(part.parts, each)
-  if (part.type === 'catch') return await sequence.catch(() => host.step(`${place} fallback`))
-  try {
-    return await sequence
-  } finally {
-    if (part.type === 'finally') await host.shield(() => host.step(`${place} undo`))
-  }
-}
-
-async function inTurn(parts: Part[], each: (part: Part, at: number) => Promise<unknown>): Promise<unknown[]> {
-  const results = []
-  for (const [at, part] of parts.entries()) results.push(await each(part, at))
-  return results
-}
-
-async function playPool(host: Host, { failsAt, cleansUp }: Part & { type: 'pool' }, place: string): Promise<void> {
-  const items = range(ITEMS)
-  const work = async () => {
-    for (let item = items.shift(); item !== undefined; item = items.shift())
-      try {
-        await host.step(`${place} item ${item}`, item === failsAt)
-      } catch (error) {
-        if (cleansUp) await host.shield(() => host.step(`${place} undo ${item}`))
-        items.length = 0
-        throw error
-      }
-  }
-  await Promise.all(range(WORKERS).map(work))
+/** Returns `play` from a minified bundle in a folder. */
+export async function bundledPlay(folder: string): Promise<typeof play> {
+  const file = join(folder, 'app.mjs')
+  await build({
+    input: fileURLToPath(new URL('fixtures/programs.ts', import.meta.url)),
+    output: { file, minify: true },
+  })
+  const bundle = (await import(pathToFileURL(file).href)) as { play: typeof play }
+  expect(bundle.play.name).not.toBe(play.name)
+  return bundle.play
 }
 
 async function effect(seen: string[], place: string, fails = false, turns = 1): Promise<string> {
@@ -73,6 +26,10 @@ async function effect(seen: string[], place: string, fails = false, turns = 1): 
   seen.push(place)
   if (fails) throw new RangeError(place)
   return place
+}
+
+function hasConstructedJoin(part: Part): boolean {
+  return part.type === 'limit' || part.type === 'count' || ('parts' in part && part.parts.some(hasConstructedJoin))
 }
 
 /** Each step takes one turn of the event loop, which stands for a wave. */
@@ -84,16 +41,17 @@ async function playPlainly(part: Part) {
   return { result, seen }
 }
 
-/** Returns the number of programs that a failure has stopped. */
-export async function compareWithPlainCode(random: Rng, count: number): Promise<number> {
-  let [seen, swapped]: [string[], string[]] = [[], []]
+/** Returns the number of programs that a failure has stopped. @param playInRun plays the programs in the workflow */
+export async function compareWithPlainCode(random: Rng, count: number, playInRun = play): Promise<number> {
+  let [seen, swapped, answered]: [string[], string[], Set<string>] = [[], [], new Set()]
   const job = declare('plain', async (flow, part: Part, catches: boolean) => {
     const step: Host['step'] = async (place, ...rest) => {
-      const value = await flow.step('step', () => effect(seen, place, ...rest), { attempts: 1 })
+      const answer = flow.step('step', () => effect(seen, place, ...rest), { attempts: 1 })
+      const value = await answer.finally(() => answered.add(place))
       if (value !== place) swapped.push(place)
       return value
     }
-    const played = play({ step, shield: (body) => flow.shield(body) }, part, '')
+    const played = playInRun({ step, shield: (body) => flow.shield(body) }, part, '')
     if (!catches) return await played
     const result = await played.catch(() => flow.shield(() => step('failed')))
     await flow.sleep('replay', 1)
@@ -102,9 +60,9 @@ export async function compareWithPlainCode(random: Rng, count: number): Promise<
   const { act } = await serve([job], { replay: true })
   let stopped = 0
   for (const at of range(count)) {
-    const [part, catches, run] = [randomPart(random, 3), at % 2 === 0, job.get(`${at}`)]
+    const [part, catches, run] = [randomPart(random, WITHOUT_RACES, 3), at % 2 === 0, job.get(`${at}`)]
     const plain = await playPlainly(part)
-    ;[seen, swapped] = [[], []]
+    ;[seen, swapped, answered] = [[], [], new Set()]
     const end = await act(async () => {
       await run.start(part, catches)
       for await (const state of run.watch()) if (state.status === 'stuck') break
@@ -114,16 +72,21 @@ export async function compareWithPlainCode(random: Rng, count: number): Promise<
     const byPool = Map.groupBy(further, (place) => place.replace(/ item \d+$/, ''))
     // A worker's shield waits for one wave before it passes the failure on.
     const waves = part.type === 'pool' && part.cleansUp ? 2 : 1
+    // The stack does not show what is around a constructed promise, so a shield inside one may run beside the outer shield.
+    const isOrdered = (place: string) => !(place.endsWith(' undo') && hasConstructedJoin(part))
     const facts = {
       result: end.error instanceof RangeError ? 'failed' : (end.problem ?? end.result),
       swapped,
+      // A step that is cancelled before it begins has no effect.
+      order: [...answered].filter((place) => seen.includes(place)),
       repeated: seen.length - new Set(seen).size,
       beyondOneWave: [...byPool.values()].filter(({ length }) => length > waves * WORKERS),
-      afterCleanUp: seen.includes('failed') ? seen.slice(seen.indexOf('failed') + 1) : [],
+      afterCleanUp: seen.includes('failed') ? seen.slice(seen.indexOf('failed') + 1).filter(isOrdered) : [],
     }
     expect(facts, `the program ${JSON.stringify({ catches, part })}`).toEqual({
       result: plain.result,
       swapped: [],
+      order: seen.filter((place) => answered.has(place)),
       repeated: 0,
       beyondOneWave: [],
       afterCleanUp: [],

@@ -34,7 +34,7 @@ export function useBuilds() {
   }
 
   async function startFixture(name: string, build: Build, store: string, fixture: URL): Promise<Program> {
-    const file = build === THIS_BUILD ? fixture : await releasedFixture(fixture, build, ['witness.ts'])
+    const file = build === THIS_BUILD ? fixture : await releasedFixture(fixture, build, ['witness.ts', 'programs.ts'])
     return await startProgram(file, { args: [name, store, folder.path], fromModules: build !== THIS_BUILD })
   }
 

@@ -26,20 +26,25 @@ beforeEach(withoutAudits)
 describeDepotOn('PostgreSQL', builds)
 describeKitchenOn('PostgreSQL', builds)
 
-test(
-  'waves replay as 0.6.0 has stored them, and that release leaves those in a newer order to this build',
+test.for([
+  ['0.6.0', 'outer=outer,inner=inner,inner=inner,outer=outer', 'slow,quick', 'slow,quick,quick,slow'],
+  ['0.7.0', 'inner=inner,outer=outer,inner=inner,outer=outer', 'quick,quick', 'slow,quick,quick,slow'],
+] as const)(
+  'waves replay as %s has stored them, and that release leaves those in a newer order to this build',
   { timeout: INSTALL_MS },
-  async (context) => {
+  async ([release, ...results], context) => {
     const store = await newStore('SQLite', context)
     const fixture = new URL('fixtures/waves.ts', import.meta.url)
-    const plots = ['failure', 'shield', 'shields', 'race'] as const
+    const plots = ['failure', 'shield', 'shields', 'race', 'all'] as const
+    // Later releases refuse to pass an instance with its own `toString` to a child.
+    const amounts = release === '0.6.0' ? (['amount'] as const) : []
     const untilAsking = (key: string) =>
       expect
         .poll(() => waves.get(key).read(), patiently)
         .toMatchObject({ status: 'waiting', waitingFor: { name: 'again' } })
     const handOver = async () => {
-      await using old = await startReplica('old', '0.6.0', store, fixture)
-      for (const plot of [...plots, 'amount'] as const)
+      await using old = await startReplica('old', release, store, fixture)
+      for (const plot of [...plots, ...amounts])
         await waves
           .get(plot)
           .start(plot)
@@ -47,8 +52,10 @@ test(
       await old.stop('SIGTERM')
 
       await using first = await startReplica('first', THIS_BUILD, store, fixture)
-      await waves.get('amount').signal('again', false)
-      expect((await until(waves.get('amount'), 'done')).result).toEqual([5])
+      for (const key of amounts) {
+        await waves.get(key).signal('again', false)
+        expect((await until(waves.get(key), 'done')).result).toEqual([5])
+      }
       for (const plot of plots)
         await waves
           .get(plot)
@@ -56,18 +63,13 @@ test(
           .then(() => untilAsking(plot))
       await first.stop('SIGTERM')
 
-      await using _back = await startReplica('back', '0.6.0', store, fixture)
+      await using _back = await startReplica('back', release, store, fixture)
       for (const plot of plots) await waves.get(plot).signal('again', false)
-      for (const plot of plots) expect((await until(waves.get(plot), 'stuck')).problem).toMatch(/0\.7\.0.*upgrade/)
+      for (const plot of plots) expect((await until(waves.get(plot), 'stuck')).problem).toMatch(/0\.8\.0.*upgrade/)
 
       await using _second = await startReplica('second', THIS_BUILD, store, fixture)
       const ends = await Promise.all(plots.map((plot) => until(waves.get(plot), 'done', 60_000)))
-      expect(ends.map(({ result }) => String(result))).toEqual([
-        'fallback,b,fallback,b',
-        'a,b,c,a,b,c',
-        'outer=outer,inner=inner,inner=inner,outer=outer',
-        'slow,quick',
-      ])
+      expect(ends.map(({ result }) => String(result))).toEqual(['fallback,b,fallback,b', 'a,b,c,a,b,c', ...results])
     }
     await run(handOver, { mesh: 'waves' })
   },

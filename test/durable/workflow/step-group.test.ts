@@ -9,7 +9,7 @@ import { Replay } from '../../../durable/workflow/replay/replay.ts'
 import { StepGroup } from '../../../durable/workflow/replay/step-group.ts'
 import { Steps } from '../../../durable/workflow/replay/steps.ts'
 
-/** The journal's steps, by name. A step with a `position` comes after the order mark. */
+/** The journal's steps, by name. A step with an `order` comes after an order mark. */
 type Stored = Record<string, OperationResult>
 
 const error = new Error('declined')
@@ -64,10 +64,10 @@ test.each<[title: string, stored: Stored, lastWave: string[], step: string, phas
   ['a stored step', { x: {} }, [], 'x', 'answering', 0],
   ['a stored step after several', { a: {}, b: {}, x: {} }, ['a', 'b'], 'x', 'aligning answering', 1],
   ['a stored step after a failure', { a: { error }, x: {} }, ['a'], 'x', 'answering', 0],
-  ['a stored step after the order mark', { x: { position: 1 } }, [], 'x', 'yielding answering', 0],
+  ['a stored step after the order mark', { x: { order: 'ends' } }, [], 'x', 'yielding answering', 0],
   [
     'a stored step after the order mark and a failure among several',
-    { a: { position: 1 }, b: { position: 2, error }, x: { position: 3 } },
+    { a: { order: 'ends' }, b: { order: 'ends', error }, x: { order: 'ends' } },
     ['a', 'b'],
     'x',
     'yielding aligning answering',
@@ -101,17 +101,28 @@ test('an abandoned group is neither run nor answered', async () => {
   expect(await observe(() => steps.ended)).toEqual({ phases: 'yielding', turns: 0 })
 })
 
-// The steps are called as a to e, and have ended as e to a.
+// The steps are called as a to e, and have ended as e to a. A space means that the code has time to react.
 test.each<[title: string, all: OperationResult, c: OperationResult, order: string, turns: number]>([
-  ['without a failure or race', {}, {}, 'abcde', 0],
-  ['with a failure', {}, { error }, 'decab', 0],
-  ['in a race', { group: ['a#1', 5, 0, true] }, { error }, 'edcba', 0],
-  ['before the order mark', { position: undefined as never }, { error }, 'abdec', 1],
+  ['without a failure', { order: 'ends' }, {}, 'e d c b a', 0],
+  ['with a failure', { order: 'ends' }, { error }, 'e d cba', 0],
+  ['in a race', { order: 'ends', group: ['a#1', 5, 0, true, false] }, { error }, 'e d c b a', 0],
+  ['that an earlier release has begun', {}, { order: 'ends' }, 'e d c b a', 0],
+  ['of 0.7.0 without a failure', { order: 'calls' }, {}, 'abcde', 0],
+  ['of 0.7.0 with a failure', { order: 'calls' }, { error }, 'de cab', 0],
+  ['of 0.7.0 in what may be a race', { order: 'calls', group: ['a#1', 5, 0, false] }, { error }, 'e d c b a', 0],
+  ['of 0.7.0 that 0.6.0 has begun', {}, { order: 'calls', group: ['a#1', 5, 0, true] }, 'a b d e c', 0],
+  ['before any order mark', {}, { error }, 'abde c', 1],
 ])('a wave %s keeps the order of its answers', async (_, all, c, order, turns) => {
   const names = ['a', 'b', 'c', 'd', 'e']
   const stored = Object.fromEntries(names.map((name, at) => [name, { position: 5 - at, ...all }]))
   const { call } = setUp({ ...stored, c: { ...stored['c'], ...c } })
   const answered: string[] = []
-  const seen = await observe(() => Promise.all(names.map((name) => call(name).then(() => answered.push(name)))))
-  expect([answered.join(''), seen.turns]).toEqual([order, turns])
+  const note = async (name: string) => {
+    await call(name)
+    answered.push(name)
+    await Promise.resolve()
+    answered.push(' ')
+  }
+  const seen = await observe(() => Promise.all(names.map(note)))
+  expect([answered.join('').replaceAll(/ +/g, ' ').trim(), seen.turns]).toEqual([order, turns])
 })

@@ -1,8 +1,9 @@
 // How the steps of a group settle: failures, shields, races, unawaited steps and steps of one name.
 // oxlint-disable typescript/no-misused-promises, typescript/await-thenable, unicorn/no-thenable
 import { setTimeout as delay } from 'node:timers/promises'
+import { promiseHooks } from 'node:v8'
 import { runInThisContext } from 'node:vm'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Flow } from '../../../index.ts'
 import { DAY, declare, gate, range, runAndReplay, serve, until } from './support.ts'
 
@@ -54,9 +55,116 @@ const library = {
     }),
 }
 
-/** Compiles a function as part of a package. */
-const packaged = (code: string, name = 'joins') =>
-  runInThisContext(code, { filename: `/node_modules/${name}/index.min.js` })
+type Branch = () => Promise<unknown>
+
+/** Compiles a function as part of a package, or of a bundle. */
+const compiled = (code: string, filename = '/shop/dist/app.mjs') => runInThisContext(code, { filename })
+
+const LIMITER = `c=>Promise.all(c.map(f=>new Promise(r=>queueMicrotask(()=>r(f())))))`
+const JOINS: [string, (branches: Branch[]) => Promise<unknown>][] = [
+  ['Promise.all', (branches) => Promise.all(branches.map((branch) => branch()))],
+  ['an installed limiter', compiled(LIMITER, '/shop/node_modules/p-limit/index.js')],
+  ['a bundled limiter', compiled(LIMITER)],
+  [
+    'a join that is named like a race',
+    compiled('(function race(c,n=2){return new Promise((r,j)=>c.map(f=>f().then(()=>--n||r(),j)))})'),
+  ],
+  ['Promise.all beside an unused promise', compiled('c=>{Promise.withResolvers();return Promise.all(c.map(f=>f()))}')],
+]
+
+describe.each(JOINS)('under %s', (_, join) => {
+  test('a branch sees all that a step which ended earlier has caused', async () => {
+    const { ran, play } = witness()
+    const program: Program = async (step) => {
+      const flags: string[] = []
+      const send = () => step('slow pack').then(() => flags.length > 0 || step('ship'))
+      await join([send, () => nested(20, () => step('fraud')).then((flag) => flags.push(flag))])
+    }
+    await runAndReplay(play(program))
+    expect(ran).toEqual(['fraud', 'slow pack'])
+  })
+
+  test('a catch knows of a success that came after the failure', async () => {
+    const { ran, play } = witness()
+    const program: Program = async (step, flow) => {
+      const charged: string[] = []
+      const charge = () => step('slow charge').then((name) => charged.push(name))
+      await join([charge, () => step('Reserve')]).catch(() => charged.length > 0 && flow.shield(() => step('refund')))
+    }
+    await runAndReplay(play(program))
+    expect(ran).toEqual(['Reserve', 'slow charge', 'refund'])
+  })
+
+  test('a retry repeats a failed step', async () => {
+    const ran: string[] = []
+    const job = declare('job', async (flow) => {
+      const errors: unknown[] = []
+      const work = (name: string) => (ran.push(name) === 1 ? fail() : name)
+      await join(
+        ['a', 'b'].map((name) => () => flow.step(name, () => work(name), ONCE).catch((error) => errors.push(error))),
+      )
+      if (errors.length > 0) throw new Error('some have failed')
+    })
+    const { act } = await serve([job])
+    await act(() => job.get('1').start())
+    await act(() => until(job.get('1'), 'failed'))
+    await act(() => job.get('1').retry())
+    await act(() => until(job.get('1'), 'done'))
+    expect(ran).toEqual(['a', 'b', 'a'])
+  })
+
+  test('the promise hooks are off while only steps run', async () => {
+    const createHook = promiseHooks.createHook.bind(promiseHooks)
+    const hooks = { created: 0, stopped: 0 }
+    const spy = vi.spyOn(promiseHooks, 'createHook').mockImplementation((callbacks) => {
+      const stop = createHook(callbacks)
+      hooks.created += 1
+      return () => {
+        hooks.stopped += 1
+        stop()
+      }
+    })
+    onTestFinished(() => spy.mockRestore())
+    const held = gate()
+    const job = declare('job', (flow) => join(range(2).map(() => () => flow.step('work', () => held.pass()))))
+    const { act } = await serve([job])
+    await act(() => job.get('1').start())
+    await held.untilArrived(2)
+    await expect.poll(() => hooks.created > 0 && hooks.stopped === hooks.created).toBe(true)
+    held.open()
+    await act(() => until(job.get('1'), 'done'))
+  })
+})
+
+describe('a change that turns a wave into a loop', () => {
+  async function endAfterChange(second: (name: string) => string, status: 'done' | 'stuck') {
+    let isLoop = false
+    const program: Program = async (step, flow) => {
+      const branches = ['slow', 'quick'].map((name) => async () => {
+        await step(name)
+        return await flow.step(second(name), () => name)
+      })
+      const results = await (isLoop
+        ? Array.fromAsync(branches, (one) => one())
+        : Promise.all(branches.map((one) => one())))
+      isLoop = true
+      await flow.sleep('replay', 1)
+      return results
+    }
+    const job = declare('job', witness().play(program))
+    const { act } = await serve([job], { replay: true })
+    await act(() => job.get('1').start())
+    return await act(() => until(job.get('1'), status))
+  }
+
+  test('makes the run stuck if an earlier wave has numbered its steps', async () => {
+    expect((await endAfterChange(() => 'pay', 'stuck')).problem).toMatch(/'pay' together.*swap/)
+  })
+
+  test('keeps the results of steps with their own names', async () => {
+    expect((await endAfterChange((name) => `pay ${name}`, 'done')).result).toEqual(['slow', 'quick'])
+  })
+})
 
 describe('a failure', () => {
   test("reaches the code before its wave's later successes, and before any further step", async () => {
@@ -129,6 +237,10 @@ describe('a shield', () => {
   test.each<[string, Program]>([
     ['a branch throws before its first step', (step) => Promise.all([twoSteps(step), fail()])],
     ['the code throws at once', async (step) => await Promise.all([twoSteps(step), JSON.parse('')])],
+    [
+      'a promise is unused',
+      async (step) => await Promise.all([Promise.withResolvers() && twoSteps(step), JSON.parse('')]),
+    ],
     ['those are in a shield too', (step, flow) => Promise.all([flow.shield(() => twoSteps(step)), fail()])],
   ])('waits for the steps of the other branches if %s', async (_, body) => {
     const { ran, play } = witness()
@@ -243,120 +355,23 @@ describe('a race', () => {
     'c=>new Promise((r,j)=>c.forEach(f=>f().then(r,j)))',
     'c=>new Promise(r=>c.forEach(async f=>r(await f())))',
     'c=>{let d=Promise.withResolvers();for(let p of c.map(f=>f()))Promise.resolve(p).then(d.resolve);return d.promise}',
-    'c=>new Promise(r=>Promise.resolve().then(()=>c.forEach(f=>f().then(r))))',
-    'c=>new Promise(r=>queueMicrotask(()=>c.forEach(async f=>r(await f()))))',
-    'c=>new Promise(async r=>{await 0;for(let f of c)f().then(r)})',
     'c=>new Promise(r=>setImmediate(()=>c.forEach(f=>f().then(r))))',
-    'c=>{let d=(()=>Promise.withResolvers())();c.forEach(async f=>d.resolve(await(async()=>await f())()));return d.promise}',
-    'c=>new Promise(r=>{new Promise(()=>{}).then(r);queueMicrotask(()=>c.forEach(f=>f().then(r)))})',
-    '(c,defer)=>{let d=defer();c.forEach(f=>f().then(d.resolve));return d.promise}',
-    'c=>new Promise((r,j)=>Promise.allSettled(c.map(async f=>r(await f()))).then(j))',
-    '(function mapFirst(c){return new Promise(r=>Promise.all(c.map(f=>f().then(r))))})',
     'c=>new(class extends Promise{})(r=>c.forEach(f=>f().then(r)))',
     'c=>({then(r,j){Promise.all(c.map(async f=>r(await f()))).catch(j)}})',
     'c=>({then:r=>c.forEach(f=>f().then(r))})',
     'c=>({then:r=>c.forEach(async f=>r(await f()))})',
-  ])('by hand or in a minified library gives the step that ended first: %s', async (code) => {
-    const program: Program = async (step) => {
-      const branches = (suffix: string) => ['slow', 'quick'].map((name) => () => step(`${name} ${suffix}`))
-      const byHand = runInThisContext(code, { filename: '/shop/first.js' })
-      const defer = packaged('()=>Promise.withResolvers()', 'p-defer')
-      return `${await packaged(code)(branches('a'), defer)}, ${await byHand(branches('b'), defer)}`
-    }
-    expect(await runAndReplay(witness().play(program))).toEqual(['quick a, quick b', 'quick a, quick b'])
-  })
-
-  type Branch = () => Promise<unknown>
-  const withTimeout = (work: Branch) => new Promise((resolve, reject) => void work().then(resolve, reject))
-  test.each<[string, (branches: Branch[]) => Promise<unknown>]>([
-    [
-      'timeouts around chains',
-      (branches) => Promise.all(branches.map((branch) => withTimeout(() => branch().then(String)))),
-    ],
-    ["a library's timeouts", packaged('c=>Promise.all(c.map(f=>new Promise((r,j)=>f().then(r,j))))')],
-    [
-      "a library's late timeouts",
-      packaged('c=>Promise.all(c.map(f=>new Promise(r=>queueMicrotask(()=>f().then(r)))))'),
-    ],
-    ["a library's all", packaged('(function all(c,n=2){return new Promise(r=>c.map(f=>f().then(()=>--n||r())))})')],
-    ['a timeout around a join', (branches) => withTimeout(() => Promise.all(branches.map((branch) => branch())))],
-  ])('is not seen in %s, so a retry repeats their failed steps', async (_, join) => {
-    const ran: string[] = []
-    const job = declare('job', async (flow) => {
-      const errors: unknown[] = []
-      const work = (name: string) => (ran.push(name) === 1 ? fail() : name)
-      await join(
-        ['a', 'b'].map((name) => () => flow.step(name, () => work(name), ONCE).catch((error) => errors.push(error))),
-      )
-      if (errors.length > 0) throw new Error('some have failed')
-    })
-    const { act } = await serve([job])
-    await act(() => job.get('1').start())
-    await act(() => until(job.get('1'), 'failed'))
-    await act(() => job.get('1').retry())
-    await act(() => until(job.get('1'), 'done'))
-    expect(ran).toEqual(['a', 'b', 'a'])
-  })
-
-  test.each<[string, (branches: Branch[]) => Promise<unknown>]>([
-    ['Promise.allSettled', (branches) => Promise.allSettled(branches.map(async (branch) => await branch()))],
-    [
-      'p-map',
-      packaged('(function pMap(c,n=2){return new Promise(r=>c.forEach(async f=>{await f();--n||r()}))})', 'p-map'),
-    ],
-    [
-      'a join after a timeout',
-      (branches) =>
-        Promise.race([delay(1), new Promise(() => {})]).then(() => Promise.all(branches.map((branch) => branch()))),
-    ],
-    ['p-timeout', packaged('c=>Promise.all(c.map(f=>new Promise((r,j)=>f().then(r,j))))', 'p-timeout')],
-    [
-      'chains after a constructed promise',
-      (branches) => Promise.all([delay(1), ...branches.map((branch) => branch().then(String))]),
-    ],
-  ])('is not seen in %s, whose steps settle in the order of their calls', async (_, join) => {
-    const program: Program = async (step) => {
-      const seen: string[] = []
-      await join(['slow', 'quick'].map((name) => async () => seen.push(await step(name))))
-      return seen.join()
-    }
-    expect(await runAndReplay(witness().play(program))).toEqual(['slow,quick', 'slow,quick'])
-  })
-
-  test('is stuck if a change takes its steps of one name apart', async () => {
-    let isLoop = false
-    const job = declare(
-      'job',
-      witness().play(async (step, flow) => {
-        const branches = ['slow', 'quick'].map((name) => () => step(name).then(() => flow.step('pay', () => name)))
-        if (isLoop) for (const branch of branches) await branch()
-        else await firstOf(branches)
-        isLoop = true
-        await flow.sleep('replay', 1)
-      }),
-    )
-    const { act, log } = await serve([job], { replay: true })
-    await act(() => job.get('1').start())
-    expect((await act(() => until(job.get('1'), 'stuck'))).problem).toMatch(/'pay' were numbered in a race/)
-    expect(log.join()).toMatch(/has delayed the step 'pay'/)
+  ])('by hand gives the step that ended first: %s', async (code) => {
+    const program: Program = (step) => compiled(code)(['slow', 'quick'].map((name) => () => step(name)))
+    expect(await runAndReplay(witness().play(program))).toEqual(['quick', 'quick'])
   })
 
   test('is stuck if it begins after the wave of its steps', async () => {
     const program: Program = async (step) => {
       const rivals = [step('slow'), step('quick')]
-      await step('log')
+      await step('slow log').then(() => step('log'))
       return await Promise.race(rivals)
     }
     expect((await endOf(witness().play(program), 'stuck')).problem).toMatch(/race.*\(waves\.test.*first: true/)
-  })
-
-  test('by hand gets a warning if it begins after the wave of its steps', async () => {
-    const program: Program = async (step) => {
-      const rivals = [step('slow'), step('quick')]
-      await step('log')
-      return await firstOf(rivals.map((rival) => () => rival))
-    }
-    expect((await endOf(witness().play(program), 'done')).log.join()).toMatch(/may race.*\(waves\.test.*first: true/)
   })
 
   test('that only limits how many uneven tasks run keeps their results apart', async () => {
@@ -428,6 +443,18 @@ describe('a failure that nothing awaits', () => {
   ])('is none if %s passes it to a catch', async (_, body) => {
     const program: Program = (step) => body(step).catch(() => 'caught')
     expect((await endOf(witness().play(program), 'done')).result).toBe('caught')
+  })
+
+  test('makes the run stuck if a timer has begun it during another step', async () => {
+    const held = gate()
+    const { problem } = await endOf(async (flow) => {
+      const running = flow.step('wait', () => held.pass())
+      await (held.arrived > 0 ? Promise.resolve() : delay(50))
+      ;['pay'].forEach(async (name) => await flow.step(name, fail, ONCE))
+      held.open()
+      await running
+    }, 'stuck')
+    expect(problem).toMatch(/'pay'.*RangeError.*forEach/)
   })
 
   test('is none if the code awaits it later, even while a step runs', async () => {

@@ -134,6 +134,31 @@ test('two programs in separate meshes keep to one limit on their store', async (
   expect(steps).toEqual({ begun: 60, running: 0, most: 2 })
 })
 
+test('two busy meshes on one store leave the queue to one dispatcher, until that has died', async () => {
+  const store = sharedStore()
+  const job = declare('job', (flow) => flow.step('work', () => sleep(50).then(() => currentActor().name)), {
+    limits: { atOnce: 2 },
+  })
+  const { mesh, replicas } = await serve([job], { store: store.url })
+  await using other = await openTestMesh({ store: store.url })
+  const rival = await other.startActor('rival', { modules: [job] })
+  const complete = (at: typeof mesh, key: string) =>
+    at.act(async () => {
+      await job.get(key).start()
+      return (await until(job.get(key), 'done', 10_000)).result
+    })
+  let workers: unknown[] = []
+  for (const round of range(10))
+    workers = await Promise.all([complete(mesh, `a ${round}`), complete(other, `rival ${round}`)])
+  // The first dispatcher, its rival, and the first again.
+  expect(store.epochs.size).toBeLessThanOrEqual(3)
+  expect(workers[0]).toBe(workers[1])
+
+  const [holder, survivor] = workers[0] === 'a' ? [replicas[0]!, other] : [rival, mesh]
+  await holder.die()
+  expect(await complete(survivor, 'last')).not.toBe(workers[0])
+})
+
 test('a queue keeps its limit and its order through a restart on a store that cannot query', async () => {
   const store = sharedStore({ canQuery: false })
   const [held, events] = [gate(), [] as string[]]
