@@ -23,7 +23,7 @@ import { encodeValue, type OperationResult, type Journal } from '../format/journ
 import { NurseryBlock } from './nursery-block.ts'
 import { OperationNames } from '../format/operation-names.ts'
 import type { Finish } from '../format/operation-types.ts'
-import { PromiseWatch, unwatched } from './promise-watch.ts'
+import { afterMicrotasks, PromiseWatch, unwatched } from './promise-watch.ts'
 import { Replay } from './replay.ts'
 import { type Outcome, type Run, RUN_SCOPE } from '../format/run.ts'
 import { Sequencer } from './sequencer.ts'
@@ -65,8 +65,10 @@ export class Execution {
   /** Never settles. The function's end goes to `finish`, `restart` or `replayMismatch` of the effects. */
   async run(): Promise<never> {
     // The program may have frozen `Error` since this replica started.
-    const noTraces = whyNoTraces()
+    const noTraces = Object.isFrozen(Error) ? whyNoTraces() : undefined
     if (noTraces !== undefined) return await this.#effects.replayMismatch(noTraces)
+    // The hooks slow every promise in the process, so the replica's other microtasks go first.
+    await afterMicrotasks()
     const call = (): unknown => this.#kind.workflow!.fn(this.#flow(), ...this.#journal.args)
     // Branches can outlast the function, so they need its scope until they are closed.
     const outcome = await this.#branches.run(WHOLE_RUN, async () => {

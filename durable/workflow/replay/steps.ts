@@ -278,9 +278,10 @@ export class Steps {
   /** Answers a wave after the order mark. The code reacts to each part before it gets the next. */
   async #answerInParts(wave: readonly GroupStep[]): Promise<void> {
     for (const step of wave) this.#host.onAnswer(step)
-    if (wave.some(isInOrderOfEnds)) await this.#answerFairly(partsByEnd(wave))
-    else if (wave.some(mayHaveRaced)) await this.#answerFairly(sortAfterMark(wave).map((step) => [step]))
-    else for (const part of partsByCall(wave)) await this.#answerPart(part)
+    const byEnd = sortByEnd(wave)
+    if (wave.some(isInOrderOfEnds)) await this.#answerFairly(partsOf(byEnd))
+    else if (wave.some(mayHaveRaced)) await this.#answerFairly(byEnd.map((step) => [step]))
+    else for (const part of splitAtFailure(wave, byEnd)) await this.#answerPart(part)
     // A shield decides what to undo, so it comes after the answers.
     if (this.#heldShields.releaseDue()) {
       this.#watch.recordAnswer()
@@ -366,26 +367,25 @@ export class Steps {
   }
 }
 
-function partsByEnd(wave: readonly GroupStep[]): Part[] {
-  const byEnd = wave.toSorted((a, b) => (a.result!.position ?? 0) - (b.result!.position ?? 0))
-  const failureAt = wave.some(isInRace) ? -1 : byEnd.findIndex(hasFailed)
+/** In a wave that release 0.7.0 has ended, the steps before its mark count as ended in the order of their calls. */
+function sortByEnd(wave: readonly GroupStep[]): GroupStep[] {
+  const isExact = wave.some(isInOrderOfEnds)
+  const positionOf = (step: GroupStep): number => (isExact || isAfterOrderMark(step) ? (step.result!.position ?? 0) : 0)
+  return wave.toSorted((a, b) => positionOf(a) - positionOf(b))
+}
+
+function partsOf(byEnd: readonly GroupStep[]): Part[] {
+  const failureAt = byEnd.some(isInRace) ? -1 : byEnd.findIndex(hasFailed)
   if (failureAt === -1) return byEnd.map((step) => [step])
   return [...byEnd.slice(0, failureAt).map((step) => [step]), byEnd.slice(failureAt)]
 }
 
 /** The order of release 0.7.0: the successes that ended before the first failure, and the rest with the failures in front. */
-function partsByCall(wave: readonly GroupStep[]): Part[] {
-  const byEnd = sortAfterMark(wave)
+function splitAtFailure(byCall: readonly GroupStep[], byEnd: readonly GroupStep[]): Part[] {
   const failures = byEnd.filter(hasFailed)
-  const earlier = new Set(failures.length === 0 ? wave : byEnd.slice(0, byEnd.indexOf(failures[0]!)))
-  const later = wave.filter((step) => !earlier.has(step) && !hasFailed(step))
-  return [wave.filter((step) => earlier.has(step)), [...failures, ...later]]
-}
-
-/** Sorts steps by their ends as release 0.7.0 does, which leaves those before its mark in the order of their calls. */
-function sortAfterMark(wave: readonly GroupStep[]): GroupStep[] {
-  const positionOf = (step: GroupStep): number => (isAfterOrderMark(step) ? step.result!.position! : 0)
-  return wave.toSorted((a, b) => positionOf(a) - positionOf(b))
+  const earlier = new Set(failures.length === 0 ? byCall : byEnd.slice(0, byEnd.indexOf(failures[0]!)))
+  const later = byCall.filter((step) => !earlier.has(step) && !hasFailed(step))
+  return [byCall.filter((step) => earlier.has(step)), [...failures, ...later]]
 }
 
 function isInOrderOfEnds({ result }: GroupStep): boolean {

@@ -77,7 +77,7 @@ describe.each(JOINS)('under %s', (_, join) => {
     const { ran, play } = witness()
     const program: Program = async (step) => {
       const flags: string[] = []
-      const send = () => step('slow pack').then(() => flags.length > 0 || step('ship'))
+      const send = () => step('slow pack').then(() => (flags.length > 0 ? '' : step('ship')))
       await join([send, () => nested(20, () => step('fraud')).then((flag) => flags.push(flag))])
     }
     await runAndReplay(play(program))
@@ -89,7 +89,9 @@ describe.each(JOINS)('under %s', (_, join) => {
     const program: Program = async (step, flow) => {
       const charged: string[] = []
       const charge = () => step('slow charge').then((name) => charged.push(name))
-      await join([charge, () => step('Reserve')]).catch(() => charged.length > 0 && flow.shield(() => step('refund')))
+      await join([charge, () => step('Reserve')]).catch(() =>
+        charged.length > 0 ? flow.shield(() => step('refund')) : '',
+      )
     }
     await runAndReplay(play(program))
     expect(ran).toEqual(['Reserve', 'slow charge', 'refund'])
