@@ -31,10 +31,10 @@ export interface Flow<Signals = AnySignals> {
    * A receiver gets an `InvalidArgument` in place of a stream, a promise or headers. A child or a restart gets an object's
    * fields, and refuses one that stands for a text or a number: give it `String(amount)` for a Decimal.
    *
-   * Steps that overlap run together, up to 100 at a time, and none settles until all have ended. Under `Promise.all`, successes
-   * then settle in the order of their calls, as in a loop. A failure settles before the steps that ended later, and cancels
-   * none. During a `Promise.race` or `Promise.any`, the steps settle in the order of their ends. The run
-   * becomes `stuck` if a branch loses a race only because its next step had to wait, or if nothing awaits a failure.
+   * Steps that overlap run together, up to 100 at a time, and none settles until all have ended. They then settle in the order
+   * of their ends. Outside a `Promise.race` or `Promise.any`, a failure settles together with the steps that ended after it, and
+   * it cancels none. The run becomes `stuck` if a branch loses such a race only because its next step had to wait, or if nothing
+   * awaits a failure.
    *
    * Its calls to entities commit once if each attempt passes the same arguments or the same `id`. That holds for as long as
    * the step can run again. It holds for 24 hours for an entity in another store, and for the nested calls of a call that has

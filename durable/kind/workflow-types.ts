@@ -103,7 +103,7 @@ export interface WorkflowLimits<Args extends unknown[] = any[]> extends Workflow
  * A workflow's `changes`. A child is named as `NURSERY/CHILD`, and a `receive` with a list by its first name.
  *
  * Putting steps into a `Promise.all`, or taking them out of one, needs no entry. But steps of one name are numbered in the
- * order of their calls, so that order must stay.
+ * order of their calls, so that order must stay. If they overlap after another wave, taking them apart makes a run `stuck`.
  *
  * The check of the open runs in a deploy or rollback compares only names: it does not notice a result of another shape.
  */
