@@ -33,8 +33,9 @@ type LaterPhase = Exclude<Phase, 'opened'>
 
 /** Each condition is checked only when its phase is next, because steps join the group meanwhile. */
 const NEEDS_PHASE: Readonly<Record<LaterPhase, (group: StepGroup, replay: Replay) => boolean>> = {
-  // Stored steps from before the order mark replay without this phase, as in release 0.6.0.
-  yielding: ({ hasEnded, lastWave, steps }) => !hasEnded || lastWave.isAfterOrderMark || steps.some(isAfterOrderMark),
+  // Stored steps from before the order mark need this phase only after a failure, where they have also waited before they ran.
+  yielding: ({ hasEnded, lastWave, steps }) =>
+    !hasEnded || lastWave.hasFailure || lastWave.isAfterOrderMark || steps.some(isAfterOrderMark),
   // A new step needs the turn too, because changed code may call it just before the stored steps.
   aligning: ({ hasEnded, lastWave }, replay) => (hasEnded ? lastWave.hasBranches : replay.forbidsNewSteps),
   gathering: ({ steps }, replay) => !replay.isGathered(steps.length),

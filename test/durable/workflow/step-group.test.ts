@@ -63,7 +63,7 @@ test.each<[title: string, stored: Stored, lastWave: string[], step: string, phas
   ['a new step after a failure', { a: { error } }, ['a'], 'x', 'yielding running answering', 1],
   ['a stored step', { x: {} }, [], 'x', 'answering', 0],
   ['a stored step after several', { a: {}, b: {}, x: {} }, ['a', 'b'], 'x', 'aligning answering', 1],
-  ['a stored step after a failure', { a: { error }, x: {} }, ['a'], 'x', 'answering', 0],
+  ['a stored step after a failure', { a: { error }, x: {} }, ['a'], 'x', 'yielding answering', 1],
   ['a stored step after the order mark', { x: { order: 'ends' } }, [], 'x', 'yielding answering', 0],
   [
     'a stored step after the order mark and a failure among several',

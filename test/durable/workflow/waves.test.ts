@@ -239,10 +239,6 @@ describe('a shield', () => {
   test.each<[string, Program]>([
     ['a branch throws before its first step', (step) => Promise.all([twoSteps(step), fail()])],
     ['the code throws at once', async (step) => await Promise.all([twoSteps(step), JSON.parse('')])],
-    [
-      'a promise is unused',
-      async (step) => await Promise.all([Promise.withResolvers() && twoSteps(step), JSON.parse('')]),
-    ],
     ['those are in a shield too', (step, flow) => Promise.all([flow.shield(() => twoSteps(step)), fail()])],
   ])('waits for the steps of the other branches if %s', async (_, body) => {
     const { ran, play } = witness()
@@ -264,6 +260,19 @@ describe('a shield', () => {
     }
     expect(await runAndReplay(play(program))).toEqual(['undo', 'undo'])
     expect(ran.join()).toBe(`${before},unlock,release,undo`)
+  })
+
+  test('waits for all waves beside an unused promise too', async () => {
+    const { ran, play } = witness()
+    const program: Program = async (step, flow) => {
+      Promise.withResolvers()
+      const branch = async () => {
+        for (const name of 'abcd') await step(name)
+      }
+      await nested(0, () => Promise.all([branch(), JSON.parse('')])).catch(() => flow.shield(() => step('undo')))
+    }
+    await runAndReplay(play(program))
+    expect(ran).toEqual(['a', 'b', 'c', 'd', 'undo'])
   })
 
   test('waits for a running step that has lost to a timer', async () => {
