@@ -18,6 +18,7 @@ interface StoredGroup {
   size: number
   removed: number
   spanMs: number
+  isRace: boolean
 }
 
 /** A run does new work only once the code has asked for all stored operations: the journal's, and the waits that have begun. */
@@ -97,6 +98,11 @@ export class Replay {
     return true
   }
 
+  /** Whether the open group still lacks steps of a stored race. @param size that of the open group */
+  lacksRivals(size: number): boolean {
+    return this.#gathering.values().some((group) => group.isRace && !isComplete(group, size))
+  }
+
   /** Ends the gathering. Missing steps are postponed, unless other steps have taken their place, as after a renaming. */
   closeGroup(asked: number): void {
     if (this.#gathering.size === 0) return
@@ -131,10 +137,11 @@ export class Replay {
     const wasRemoved = isRemoved(this.#definition, id)
     if (!wasRemoved) this.#unused.add(id)
     if (mark === undefined) return
-    const [firstId, size, spanMs] = mark
-    const group = this.#groups.get(firstId) ?? { missing: new Set(), size, removed: 0, spanMs }
+    const [firstId, size, spanMs, isRace = false] = mark
+    const group = this.#groups.get(firstId) ?? { missing: new Set(), size, removed: 0, spanMs, isRace }
     group.size = Math.max(group.size, size)
     group.spanMs = Math.max(group.spanMs, spanMs)
+    group.isRace ||= isRace
     if (wasRemoved) group.removed += 1
     else group.missing.add(id)
     this.#groups.set(firstId, group).set(id, group)

@@ -81,11 +81,6 @@ export function isAfterOrderMark({ result }: GroupStep): boolean {
   return result?.order !== undefined
 }
 
-/** Whether a step was stored during a race. */
-export function isInRace({ result }: GroupStep): boolean {
-  return result?.group?.[3] === true
-}
-
 /** A step by itself is a group of one. */
 export class StepGroup {
   /** In the order of the calls. */

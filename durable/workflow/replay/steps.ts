@@ -20,15 +20,7 @@ import { HeldShields } from './held-shields.ts'
 import type { OperationResult } from '../format/journal.ts'
 import { afterMicrotasks, type DecidedRace, type PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
-import {
-  type GroupStep,
-  hasFailed,
-  isAfterOrderMark,
-  isInRace,
-  isShielded,
-  StepGroup,
-  type WaveSummary,
-} from './step-group.ts'
+import { type GroupStep, hasFailed, isAfterOrderMark, isShielded, StepGroup, type WaveSummary } from './step-group.ts'
 
 /** A replay waits this long for the rest of a stored group, plus twice the time that its calls first took. @limit Internal */
 const GATHER_MS = 1_000
@@ -178,15 +170,12 @@ export class Steps {
     // Held shields need not wait for this group in two cases. After a cancel, steps outside shields have no effect. And a
     // shield that races against the group would lose by waiting.
     const hasNoEffect = lastWave.isCancelled && lastWave.isAfterOrderMark && !group.steps.some(isShielded)
-    const isShieldRacing = group.holdsShield && this.#isRacing(group) && this.#hasShieldInBranch
+    // The hooks do not see a race by hand, but release 0.7.0 may have stored one.
+    const isRacing = this.#watch.isRacing || this.#replay.lacksRivals(group.steps.length)
+    const isShieldRacing = group.holdsShield && isRacing && this.#hasShieldInBranch
     if (!hasNoEffect && !isShieldRacing) return
     this.#releaseNext()
     await afterMicrotasks()
-  }
-
-  /** The hooks do not see a race by hand. If release 0.7.0 has stored one, its shield's steps are still missing from the group. */
-  #isRacing({ steps }: StepGroup): boolean {
-    return this.#watch.isRacing || (steps.some(isInRace) && !this.#replay.isGathered(steps.length))
   }
 
   /**
@@ -375,7 +364,7 @@ function sortByEnd(wave: readonly GroupStep[]): GroupStep[] {
 }
 
 function partsOf(byEnd: readonly GroupStep[]): Part[] {
-  const failureAt = byEnd.some(isInRace) ? -1 : byEnd.findIndex(hasFailed)
+  const failureAt = byEnd.some(({ result }) => result!.group?.[3] === true) ? -1 : byEnd.findIndex(hasFailed)
   if (failureAt === -1) return byEnd.map((step) => [step])
   return [...byEnd.slice(0, failureAt).map((step) => [step]), byEnd.slice(failureAt)]
 }
