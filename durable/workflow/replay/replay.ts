@@ -18,7 +18,7 @@ interface StoredGroup {
   size: number
   removed: number
   spanMs: number
-  isRace: boolean
+  isOldRace: boolean
 }
 
 /** A run does new work only once the code has asked for all stored operations: the journal's, and the waits that have begun. */
@@ -75,6 +75,11 @@ export class Replay {
     return this.#gathering.values().reduce((most, { spanMs }) => Math.max(most, spanMs), 0)
   }
 
+  /** Whether release 0.7.0 has stored a group that is now being gathered as a race. The hooks do not see one by hand. */
+  get gathersOldRace(): boolean {
+    return this.#gathering.values().some(({ isOldRace }) => isOldRace)
+  }
+
   hasEnded(id: string): boolean {
     return this.#journal.operations.has(id)
   }
@@ -96,11 +101,6 @@ export class Replay {
   isGathered(size: number): boolean {
     for (const group of this.#gathering) if (!isComplete(group, size)) return false
     return true
-  }
-
-  /** Whether the open group still lacks steps of a stored race. @param size that of the open group */
-  lacksRivals(size: number): boolean {
-    return this.#gathering.values().some((group) => group.isRace && !isComplete(group, size))
   }
 
   /** Ends the gathering. Missing steps are postponed, unless other steps have taken their place, as after a renaming. */
@@ -137,11 +137,12 @@ export class Replay {
     const wasRemoved = isRemoved(this.#definition, id)
     if (!wasRemoved) this.#unused.add(id)
     if (mark === undefined) return
-    const [firstId, size, spanMs, isRace = false] = mark
-    const group = this.#groups.get(firstId) ?? { missing: new Set(), size, removed: 0, spanMs, isRace }
+    const [firstId, size, spanMs, isRace] = mark
+    const group = this.#groups.get(firstId) ?? { missing: new Set(), size, removed: 0, spanMs, isOldRace: false }
     group.size = Math.max(group.size, size)
     group.spanMs = Math.max(group.spanMs, spanMs)
-    group.isRace ||= isRace
+    // Only release 0.7.0 ends a mark with `isRace`.
+    group.isOldRace ||= mark.length === 4 && isRace === true
     if (wasRemoved) group.removed += 1
     else group.missing.add(id)
     this.#groups.set(firstId, group).set(id, group)

@@ -170,8 +170,7 @@ export class Steps {
     // Held shields need not wait for this group in two cases. After a cancel, steps outside shields have no effect. And a
     // shield that races against the group would lose by waiting.
     const hasNoEffect = lastWave.isCancelled && lastWave.isAfterOrderMark && !group.steps.some(isShielded)
-    // The hooks do not see a race by hand, but release 0.7.0 may have stored one.
-    const isRacing = this.#watch.isRacing || this.#replay.lacksRivals(group.steps.length)
+    const isRacing = this.#watch.isRacing || this.#replay.gathersOldRace
     const isShieldRacing = group.holdsShield && isRacing && this.#hasShieldInBranch
     if (!hasNoEffect && !isShieldRacing) return
     this.#releaseNext()
