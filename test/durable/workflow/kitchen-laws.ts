@@ -11,8 +11,8 @@ type End = [run: WorkflowRun, state: object, steps: string[]]
 
 interface Kitchen {
   readonly folder: string
-  /** Release 0.6.0 leaves those of this build to newer replicas. */
-  readonly hasFailedGroups: boolean
+  /** The releases leave those of this build to newer replicas. */
+  readonly hasGroups: boolean
   /** A connection to the store's database, if that is PostgreSQL. */
   readonly sql: pg.Client | undefined
 }
@@ -23,13 +23,13 @@ const REQUESTS = 8
 const done = (result: unknown): object => ({ status: 'done', result })
 const DELAYED = { status: 'waiting', waitingFor: { type: 'delay' } }
 
-const ENDS_OF_FAILED_GROUPS: End[] = [
+const ENDS_OF_GROUPS: End[] = [
+  [meals.get('group'), done(['a', 'b', 'c']), ['cook', 'cook', 'cook']],
   [meals.get('settledGroup'), done(['RangeError: the gate is closed', 'b']), ['cook']],
   [meals.get('failedGroup'), done([true, 'cook']), ['cook', 'burn']],
 ]
 
 const ENDS: End[] = [
-  [meals.get('group'), done(['a', 'b', 'c']), ['cook', 'cook', 'cook']],
   [meals.get('restarted'), done(['a', 'b', 'c']), ['round', 'round', 'round']],
   [tickets.get('tomorrow'), done(['new', 'kept']), ['serve new']],
   [tickets.get('stored'), done(['new']), ['serve new']],
@@ -50,13 +50,13 @@ const ENDS_OF_TRANSACTIONS: End[] = [
 ]
 
 /** Returns the states that must stay as they are until the test acts. */
-export async function leaveOpenWork({ hasFailedGroups, folder, sql }: Kitchen): Promise<unknown> {
+export async function leaveOpenWork({ hasGroups, folder, sql }: Kitchen): Promise<unknown> {
   await sql?.query('create table public.bills (meal text, writer text)')
   const first = await waitForActor('first')
-  await first.run(startWork, ['group', 'restarted', ...(hasFailedGroups ? ['settledGroup', 'failedGroup'] : [])])
-  // A run shows its running step after a second, by when the others of its group are stored.
-  await untilState(meals.get('group'), { runningStep: 'cook', lastStep: 'cook' })
-  if (hasFailedGroups) {
+  await first.run(startWork, ['restarted', ...(hasGroups ? ['group', 'settledGroup', 'failedGroup'] : [])])
+  if (hasGroups) {
+    // A run shows its running step after a second, by when the others of its group are stored.
+    await untilState(meals.get('group'), { runningStep: 'cook', lastStep: 'cook' })
     await untilState(meals.get('settledGroup'), { runningStep: 'cook' })
     await untilState(meals.get('failedGroup'), { status: 'failed' })
   }
@@ -74,7 +74,7 @@ export async function leaveOpenWork({ hasFailedGroups, folder, sql }: Kitchen): 
 }
 
 /** Expects all that `leaveOpenWork` and the client have left, lets it end, and checks the witness. */
-export async function expectWorkGoesOn({ hasFailedGroups, folder, sql }: Kitchen, resting: unknown): Promise<void> {
+export async function expectWorkGoesOn({ hasGroups, folder, sql }: Kitchen, resting: unknown): Promise<void> {
   await untilState(tickets.get('stored'), DELAYED)
   await tables.get('open').start('open')
   await untilState(tables.get('open'), { status: 'done' })
@@ -85,15 +85,15 @@ export async function expectWorkGoesOn({ hasFailedGroups, folder, sql }: Kitchen
 
   await tables.resume('closed')
   await dishes.resume()
-  if (hasFailedGroups) await meals.get('failedGroup').retry()
+  if (hasGroups) await meals.get('failedGroup').retry()
   await tickets.get('tomorrow').with({ replace: true }).start('new', 1)
   await tickets.get('stored').with({ replace: true }).start('new', 0)
-  const ends = [...ENDS, ...(hasFailedGroups ? ENDS_OF_FAILED_GROUPS : []), ...(sql ? ENDS_OF_TRANSACTIONS : [])]
+  const ends = [...ENDS, ...(hasGroups ? ENDS_OF_GROUPS : []), ...(sql ? ENDS_OF_TRANSACTIONS : [])]
   for (const [one, state] of ends) await untilState(one, state)
 
   const events = readWitness(folder)
   expectEachStepOnce(events, ends)
-  expectOneIdForEachStep(events, hasFailedGroups ? [{ key: 'settledGroup', step: 'burn' }] : [])
+  expectOneIdForEachStep(events, hasGroups ? [{ key: 'settledGroup', step: 'burn' }] : [])
   await expectNotEarly(events)
   if (sql !== undefined) await expectTransactionsSettled(sql)
 }

@@ -95,7 +95,7 @@ async function newKitchen(database: Database, writer: Build, { folder, newStore 
     store,
     folder: folder.path,
     sql,
-    hasFailedGroups: writer !== THIS_BUILD,
+    hasGroups: writer !== THIS_BUILD,
     [Symbol.asyncDispose]: async () => await sql?.end(),
   }
 }
