@@ -29,6 +29,12 @@ export class Rendezvous {
     return shuffled(this.#rng, first).map((hint) => ({ ...hint, eager: true }))
   }
 
+  /** The present seeds of a rendezvous that is not shared. */
+  seeds(): PeerHint[] {
+    const first = this.#entries.values().take(Math.max(this.#seeds ?? 0, 1))
+    return Array.from(first, (hint) => ({ ...hint, eager: true }))
+  }
+
   enter(hint: PeerHint): void {
     this.#entries.set(hint.peerId, hint)
   }

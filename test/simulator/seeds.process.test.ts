@@ -47,6 +47,8 @@ const remembered: readonly PlanOptions[] = [
   { seed: 52, mode: 'liveness', electorate: 'elastic' },
   // Two holders, and two arbiters, counted with different leases.
   ...[19, 23].map((seed) => ({ seed, ...mixedProfiles })),
+  // Two mass restarts left roots with different seeds, which they did not look up again.
+  { seed: 660_901, electorate: 'elastic', nodes: 40 },
 ]
 
 test.each(remembered)('a seed that once broke a law breaks none: $seed', expectNoLawBroken)

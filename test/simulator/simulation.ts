@@ -149,6 +149,7 @@ export class Simulation implements World {
       wallClock: actor.inc,
     })
     this.give(actor, { type: 'peers', peers: hints })
+    if (peers === undefined && !this.#rendezvous.isShared) this.#watchSeeds(actor)
     this.#announce(actor)
     return actor
   }
@@ -295,21 +296,24 @@ export class Simulation implements World {
 
   #onEvent(actor: SimulatedActor, event: Extract<Effect, { type: 'emit' }>['event']): void {
     if (event.type === 'left') this.clock.after(5, () => this.crash(actor))
-    else if (event.type === 'seedLost' && event.outcome === 'refused') {
-      this.#forget(event.peerId)
-      if (!this.#rendezvous.isShared) this.#retrySeeds(actor)
-    } else if (event.type === 'down' && event.why === 'dead') {
+    else if (event.type === 'seedLost' && event.outcome === 'refused') this.#forget(event.peerId)
+    else if (event.type === 'down' && event.why === 'dead') {
       // a shell reads the rendezvous, which removes only the entries of processes that are gone
       if (this.get(event.record.peerId) === undefined) this.#rendezvous.leave(event.record.peerId)
       this.#confirmExit(actor, event.record)
     }
   }
 
-  /** A shell tries its seeds again, as they are then. A root whose seeds have all ended could never join otherwise. */
-  #retrySeeds(actor: SimulatedActor): void {
+  /**
+   * The seeds change as the addresses of a DNS name do. A shell looks such a name up for as long as it runs, and dials the
+   * roots that it lacks. Otherwise roots that have begun with different seeds might never meet.
+   */
+  #watchSeeds(actor: SimulatedActor): void {
     this.clock.after(actor.core.profile.lostRetry, () => {
-      if (actor.running && actor.core.liveness.rings.others === 0)
-        this.give(actor, { type: 'peers', peers: this.#rendezvous.hintsFor(actor.id) })
+      if (!actor.running) return
+      const peers = this.#rendezvous.seeds().filter(({ peerId }) => !actor.core.registry.hasRoot(peerId))
+      if (peers.length > 0) this.give(actor, { type: 'peers', peers })
+      this.#watchSeeds(actor)
     })
   }
 
