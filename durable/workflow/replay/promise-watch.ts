@@ -1,5 +1,6 @@
 // Observes the promises of a workflow's code, to find the built-in races and rejections that nobody handles. A step cannot see
-// either from inside an async function. The hooks only observe, and are on only while a workflow's own code runs.
+// either from inside an async function. The hooks only observe, and are on only while a workflow's own code may run.
+import { AsyncResource, createHook } from 'node:async_hooks'
 import { nextTick } from 'node:process'
 import { promiseHooks } from 'node:v8'
 import { isError } from '../../../node/errors/is-error.ts'
@@ -23,6 +24,15 @@ let stopHooks: (() => void) | undefined
 let isIgnoring = false
 
 export class PromiseWatch {
+  /** Notices a timer or I/O of the code. It is on only beside a constructed promise, which a library's callback may serve. */
+  static readonly #callbackHook = createHook({
+    init(_id, type, _trigger, resource) {
+      const endsInThisTick = type === 'PROMISE' || type === 'TickObject' || resource instanceof AsyncResource
+      const watch = endsInThisTick || isIgnoring ? undefined : currentWatch()
+      if (watch !== undefined) watch.#hasCallbacks = true
+    },
+  })
+
   /** Whether the running code has waited for a timer or for I/O since it last got an answer. */
   isLate = false
   /** Counts the ticks of the code. A tick ends when no microtask is left. */
@@ -43,6 +53,8 @@ export class PromiseWatch {
   #orphans: Watched[] = []
   #lastCombinator: Watched | undefined
   #openRaces = 0
+  #openConstructed = 0
+  #hasCallbacks = false
   #effects = 0
   #hasTick = false
   readonly #onLateRace: () => void
@@ -122,10 +134,10 @@ export class PromiseWatch {
     return this.#outerScope.run(work)
   }
 
-  /** Runs an effect with the hooks off. The effect never rejects. */
+  /** Runs an effect with the hooks off, unless a callback may wake the code meanwhile. The effect never rejects. */
   pauseFor<T>(effect: () => Promise<T>): Promise<T> {
     this.#effects += 1
-    if (!this.#hasTick) this.#deactivate()
+    if (!this.#hasTick) this.#deactivateIfIdle()
     return this.outside(async () => {
       const result = await effect()
       this.#effects -= 1
@@ -144,13 +156,11 @@ export class PromiseWatch {
     if (isIgnoring) return
     const parent = handled && Records.of(handled)
     if (parent !== undefined) parent.handlers += 1
-    const scope = currentScope()
-      .lineage()
-      .find((one) => active.has(one))
+    const watch = currentWatch()
     // The `then` of a subclass can run any code, so its promises have no records.
-    if (scope === undefined || Object.getPrototypeOf(promise) !== Promise.prototype) return
+    if (watch === undefined || Object.getPrototypeOf(promise) !== Promise.prototype) return
     const role = handled === undefined ? roleOf(builtInCallerOf(PromiseWatch.#onInit)) : 'plain'
-    active.get(scope)!.#add(promise, parent, role)
+    watch.#add(promise, parent, role)
   }
 
   static #onSettled(this: void, promise: Promise<unknown>): void {
@@ -171,6 +181,7 @@ export class PromiseWatch {
     if (!this.#combinators.delete(one)) return
     this.#ended.push(one)
     if (role === 'race') this.#openRaces -= 1
+    if (role === 'custom') this.#openConstructed -= 1
     if (role !== 'all' || !inputs!.some(isPending)) return
     this.#orphans = this.#orphans.concat(inputs!)
     this.mayHaveStragglers = true
@@ -181,8 +192,7 @@ export class PromiseWatch {
     const origin = parent?.origin ?? role
     const one: Watched = { promise, onSettled: this.#settle, role, origin, parent, inputs, handlers: 0, settledAt: 0 }
     Records.add(one)
-    // A timer may settle a constructed promise while the hooks are off. Our handler comes first, and switches them on.
-    if (role === 'custom') this.#observe(one)
+    if (role === 'custom') this.#addConstructed(one)
     else this.#created.push(one)
     if (inputs !== undefined || role === 'custom') this.#combinators.add(one)
     if (role === 'race') this.#openRaces += 1
@@ -191,6 +201,13 @@ export class PromiseWatch {
     else if (this.#lastCombinator !== undefined) this.#addInput(this.#lastCombinator, parent)
     this.#scheduleTick()
     return one
+  }
+
+  #addConstructed(one: Watched): void {
+    this.#openConstructed += 1
+    PromiseWatch.#callbackHook.enable()
+    // It may be settled while the hooks are off. Our handler comes first, and switches them on.
+    this.#observe(one)
   }
 
   #addInput(combinator: Watched, input: Watched): void {
@@ -207,14 +224,18 @@ export class PromiseWatch {
       init: PromiseWatch.#onInit,
       settled: PromiseWatch.#onSettled,
     }) as () => void
+    if (this.#openConstructed > 0) PromiseWatch.#callbackHook.enable()
     this.#scheduleTick()
   }
 
-  #deactivate(): void {
+  /** The promises that a callback creates unwatched would get no handler, and their rejection would end the process. */
+  #deactivateIfIdle(): void {
+    if (this.#hasCallbacks && this.#openConstructed > 0 && this.#effects !== Infinity) return
     this.#stopAtCancel?.()
     this.#stopAtCancel = undefined
     active.delete(this.#scope!)
     if (active.size > 0) return
+    PromiseWatch.#callbackHook.disable()
     stopHooks?.()
     stopHooks = undefined
   }
@@ -228,7 +249,7 @@ export class PromiseWatch {
       this.isLate = true
       this.tick += 1
       this.#catchRejections()
-      if (this.#effects > 0) this.#deactivate()
+      if (this.#effects > 0) this.#deactivateIfIdle()
     })
   }
 
@@ -259,6 +280,13 @@ export class PromiseWatch {
     if (isError(error) && 'suppressed' in error && 'error' in error)
       for (const part of [error.error, error.suppressed]) this.#recordRelayed(part, at)
   }
+}
+
+function currentWatch(): PromiseWatch | undefined {
+  const scope = currentScope()
+    .lineage()
+    .find((one) => active.has(one))
+  return scope && active.get(scope)
 }
 
 /** Resolves when no microtask is left, before any timer or I/O. Call it from a microtask. */

@@ -138,6 +138,29 @@ describe.each(JOINS)('under %s', (_, join) => {
   })
 })
 
+test("a step that a library's timer begins during another step may fail before the code awaits it", async () => {
+  const unhandled = vi.fn()
+  process.on('unhandledRejection', unhandled)
+  onTestFinished(() => void process.off('unhandledRejection', unhandled))
+  const held = gate()
+  const job = declare('job', (flow) => {
+    const quote = async () => await flow.step('quote', fail, ONCE)
+    const task = async () => {
+      const price = quote()
+      held.open()
+      await flow.step('save', () => {})
+      await flow.step('log', () => {})
+      return await price.catch(() => 'none')
+    }
+    const throttled = new Promise((resolve) => setTimeout(() => resolve(task()), 100))
+    return Promise.all([flow.step('first', () => held.pass().then(() => 'first')), throttled])
+  })
+  const { act } = await serve([job])
+  await act(() => job.get('1').start())
+  expect(await act(() => job.get('1').result())).toEqual(['first', 'none'])
+  expect(unhandled).not.toHaveBeenCalled()
+})
+
 describe('a change that turns a wave into a loop', () => {
   async function endAfterChange(second: (name: string) => string, status: 'done' | 'stuck') {
     let isLoop = false
