@@ -44,10 +44,17 @@ async function playPlainly(part: Part) {
 /** Returns the number of programs that a failure has stopped. @param playInRun plays the programs in the workflow */
 export async function compareWithPlainCode(random: Rng, count: number, playInRun = play): Promise<number> {
   let [seen, swapped, answered]: [string[], string[], Set<string>] = [[], [], new Set()]
+  /** How many effects there were when the first inner shield ended that had not gone before the outer shield. */
+  let seenAtLateUndo = Infinity
+  const recordAnswer = (place: string): void => {
+    const isLateUndo = place.endsWith(' undo') && !answered.has(place) && seen.includes('failed')
+    if (isLateUndo) seenAtLateUndo = Math.min(seenAtLateUndo, seen.length)
+    answered.add(place)
+  }
   const job = declare('plain', async (flow, part: Part, catches: boolean) => {
     const step: Host['step'] = async (place, ...rest) => {
       const answer = flow.step('step', () => effect(seen, place, ...rest), { attempts: 1 })
-      const value = await answer.finally(() => answered.add(place))
+      const value = await answer.finally(() => recordAnswer(place))
       if (value !== place) swapped.push(place)
       return value
     }
@@ -62,7 +69,7 @@ export async function compareWithPlainCode(random: Rng, count: number, playInRun
   for (const at of range(count)) {
     const [part, catches, run] = [randomPart(random, WITHOUT_RACES, 3), at % 2 === 0, job.get(`${at}`)]
     const plain = await playPlainly(part)
-    ;[seen, swapped, answered] = [[], [], new Set()]
+    ;[seen, swapped, answered, seenAtLateUndo] = [[], [], new Set(), Infinity]
     const end = await act(async () => {
       await run.start(part, catches)
       for await (const state of run.watch()) if (state.status === 'stuck') break
@@ -73,7 +80,9 @@ export async function compareWithPlainCode(random: Rng, count: number, playInRun
     // A worker's shield waits for one wave before it passes the failure on.
     const waves = part.type === 'pool' && part.cleansUp ? 2 : 1
     // The stack does not show what is around a constructed promise, so a shield inside one may run beside the outer shield.
-    const isOrdered = (place: string) => !(place.endsWith(' undo') && hasConstructedJoin(part))
+    // Its branch then goes on from there.
+    const isOrdered = (place: string) =>
+      !(hasConstructedJoin(part) && (place.endsWith(' undo') || seen.indexOf(place) >= seenAtLateUndo))
     const facts = {
       result: end.error instanceof RangeError ? 'failed' : (end.problem ?? end.result),
       swapped,
