@@ -37,7 +37,7 @@ export class PromiseWatch {
   isLate = false
   /** Counts the ticks of the code. A tick ends when no microtask is left. */
   tick = 0
-  /** Set if branches may be going on after a failure has ended their `Promise.all`. Their steps are then no mistake. */
+  /** Set if branches may be going on after a failure has ended their combinator. Their steps are then no mistake. */
   mayHaveStragglers = false
   /** The combinators that have settled since the last answer. */
   #ended: Watched[] = []
@@ -269,6 +269,8 @@ export class PromiseWatch {
     }
     const onRejected = (error: unknown): void => {
       onSettled()
+      // A library's join has unknown branches. A timer's error does not count, because a replay may not repeat it.
+      if (one.role === 'custom' && !this.isLate) this.mayHaveStragglers = true
       if (one.role === 'relay') this.#recordRelayed(error, one.settledAt)
       if (one.handlers === 0 && !isAnyCancellationError(error)) this.#rejections.set(one, error)
     }

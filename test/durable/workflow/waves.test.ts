@@ -97,6 +97,15 @@ describe.each(JOINS)('under %s', (_, join) => {
     expect(ran).toEqual(['Reserve', 'slow charge', 'refund'])
   })
 
+  test('a wait after a caught error of plain code lets the other branches finish', async () => {
+    const { ran, play } = witness()
+    const program: Program = async (step) => {
+      await join([() => step('pack').then(() => step('ship')), fail]).catch(String)
+    }
+    await runAndReplay(play(program))
+    expect(ran).toEqual(['pack', 'ship'])
+  })
+
   test('a retry repeats a failed step', async () => {
     const ran: string[] = []
     const job = declare('job', async (flow) => {
@@ -397,6 +406,18 @@ describe('a race', () => {
   ])('by hand gives the step that ended first: %s', async (code) => {
     const program: Program = (step) => compiled(code)(['slow', 'quick'].map((name) => () => step(name)))
     expect(await runAndReplay(witness().play(program))).toEqual(['quick', 'quick'])
+  })
+
+  test("is stuck if a plain timer's error leaves its step running beside a wait", async () => {
+    const held = gate()
+    const { problem } = await endOf(async (flow) => {
+      const timeout = new Promise((_, reject) => setTimeout(reject, 1, new RangeError('late')))
+      await Promise.race([flow.step('work', () => held.pass()), timeout]).catch(String)
+      const waiting = flow.sleep('pause', DAY)
+      held.open()
+      await waiting
+    }, 'stuck')
+    expect(problem).toMatch(/'pause'.*overlaps 'work'/)
   })
 
   test('is stuck if it begins after the wave of its steps', async () => {
