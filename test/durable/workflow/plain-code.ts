@@ -6,7 +6,7 @@ import { build } from 'rolldown'
 import { expect } from 'vitest'
 import type { Rng } from '../../simulator/rng.ts'
 import { type Host, type Part, play, WORKERS } from './fixtures/programs.ts'
-import { randomPart, WITHOUT_RACES } from './random-programs.ts'
+import { IN_TURN, randomPart, WITHOUT_RACES } from './random-programs.ts'
 import { declare, range, serve } from './support.ts'
 
 /** Returns `play` from a minified bundle in a folder. */
@@ -30,6 +30,14 @@ async function effect(seen: string[], place: string, fails = false, turns = 1): 
 
 function hasConstructedJoin(part: Part): boolean {
   return part.type === 'limit' || part.type === 'count' || ('parts' in part && part.parts.some(hasConstructedJoin))
+}
+
+/** The places of the hand-made joins inside another join's branch. When one has failed, nothing shows that its branches go on. */
+function innerJoinsByHand(part: Part, place = '', isInBranch = false): string[] {
+  if (!('parts' in part)) return []
+  if (part.type === 'count' && isInBranch) return [place]
+  const isJoin = !IN_TURN.includes(part.type)
+  return part.parts.flatMap((one, at) => innerJoinsByHand(one, `${place}.${at}`, isInBranch || isJoin))
 }
 
 /** Each step takes one turn of the event loop, which stands for a wave. */
@@ -81,8 +89,9 @@ export async function compareWithPlainCode(random: Rng, count: number, playInRun
     const waves = part.type === 'pool' && part.cleansUp ? 2 : 1
     // The stack does not show what is around a constructed promise, so a shield inside one may run beside the outer shield.
     // Its branch then goes on from there.
-    const isOrdered = (place: string) =>
-      !(hasConstructedJoin(part) && (place.endsWith(' undo') || seen.indexOf(place) >= seenAtLateUndo))
+    const isLate = (place: string) => place.endsWith(' undo') || seen.indexOf(place) >= seenAtLateUndo
+    const isHidden = (place: string) => innerJoinsByHand(part).some((inner) => place.startsWith(`${inner}.`))
+    const isOrdered = (place: string) => !isHidden(place) && !(hasConstructedJoin(part) && isLate(place))
     const facts = {
       result: end.error instanceof RangeError ? 'failed' : (end.problem ?? end.result),
       swapped,

@@ -5,7 +5,7 @@ import { range } from './support.ts'
 
 type Compound = Extract<Part, { parts: Part[] }>['type']
 
-const IN_TURN: readonly Compound[] = ['sequence', 'catch', 'finally', 'unused promise']
+export const IN_TURN: readonly Compound[] = ['sequence', 'catch', 'finally', 'unused promise']
 /** The result of such a program does not depend on how long its steps take. */
 export const WITHOUT_RACES: readonly Compound[] = [...IN_TURN, 'all', 'all', 'allSettled', 'limit', 'count']
 export const WITH_RACES: readonly Compound[] = [...WITHOUT_RACES, 'shield', 'race', 'any', 'first']
