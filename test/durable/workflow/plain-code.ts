@@ -52,7 +52,7 @@ async function playPlainly(part: Part) {
 /** Returns the number of programs that a failure has stopped. @param playInRun plays the programs in the workflow */
 export async function compareWithPlainCode(random: Rng, count: number, playInRun = play): Promise<number> {
   let [seen, swapped, answered]: [string[], string[], Set<string>] = [[], [], new Set()]
-  /** How many effects there were when the first inner shield ended that had not gone before the outer shield. */
+  /** An undo is late if it ends with or after the outer clean-up. This is the length of `seen` at the first one. */
   let seenAtLateUndo = Infinity
   const recordAnswer = (place: string): void => {
     const isLateUndo = place.endsWith(' undo') && !answered.has(place) && seen.includes('failed')
