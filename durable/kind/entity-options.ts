@@ -138,7 +138,8 @@ export type EntityMigration<Name extends PropertyKey = string> =
  * or `limits`. A run whose commit is refused is logged, and `greenroom describe` and the metrics count it.
  *
  * A replica that lacks the function, or a migration of the state or the arguments, hands the work to another replica.
- * If no replica can run the work, it is listed as failing. When the code is back, its attempts begin again from 1.
+ * If no replica can run the work, it is listed as failing. It keeps its used attempts until a minute after it was due.
+ * If the code comes back later, its attempts begin again from 1.
  */
 export interface EntityRetryOptions<State, Args extends unknown[] = any[]> {
   /**

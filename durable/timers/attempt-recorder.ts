@@ -18,6 +18,9 @@ import { ABANDONED_CLAIM, afterFailure, type Failure, failuresOf } from './retri
 import type { Swaps } from './swaps.ts'
 import type { FoundTimer, Work } from './work.ts'
 
+/** Due work keeps its used attempts for this long while no replica has its code. @limit Entities */
+const MISSING_CODE_GRACE_MS = 60_000
+
 export interface RecorderContext {
   readonly runtime: ActorRuntime
   readonly queues: DueQueues
@@ -73,8 +76,18 @@ export class AttemptRecorder {
   async handOver(work: Work, failure: Failure): Promise<void> {
     const { owners, queues, runtime } = this.#context
     const route = owners.routeAndNotify(work.timer, [...work.passed, runtime.self.id])
-    if (route.type === 'nowhere') await this.#recordFailure(work, work.timer, failure, work.passed)
+    const isLacked = route.type === 'nowhere' && !this.#awaitsCode(work.timer)
+    if (isLacked) await this.#recordFailure(work, work.timer, failure, work.passed)
     else queues.remove(work)
+  }
+
+  /**
+   * Whether a timer stays in the store as it is, for the next sweep. A record of missing code forgets the used attempts,
+   * and during a deploy the replica that has the code may be out of sight for a moment.
+   */
+  #awaitsCode(timer: TimerEntry): boolean {
+    const hasUsedAttempt = failuresOf(timer) > 0 || readTimer(timer).type === 'running'
+    return hasUsedAttempt && this.#context.clock.now() - timer.due < MISSING_CODE_GRACE_MS
   }
 
   async park(work: Work): Promise<void> {

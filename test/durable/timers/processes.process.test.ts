@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { pack, toBytes } from '../../../durable/store/format.ts'
 import { type Nursery, openNursery, readVitals, run } from '../../../index.ts'
@@ -62,4 +62,34 @@ test.each([
     for (const key of KEYS) expect(await signatures(key)).toEqual(['newer 1'])
     expect((await readVitals(old)).entities).toMatchObject([{ timersFailed: 0 }])
   })
+})
+
+test('work keeps its used attempts while its code is briefly missing', async () => {
+  const store = `sqlite:${newFile()}`
+  const file = newFile('attempts')
+  const failed = { attempts: 2, error: 'Error: declined', body: toBytes(pack(['crash', [file]], 'args')) }
+  const toSign = { body: toBytes(pack(['sign', []], 'args')) }
+  const setTimers = [
+    timer('invoice/recent', 'timer:t', { ...failed, due: Date.now() }),
+    timer('invoice/unused', 'timer:t', { ...toSign, due: Date.now() + 1 }),
+    timer('invoice/late', 'timer:t', { ...failed, ...toSign, due: Date.now() - 60_000 }),
+  ]
+  await using tables = await opened(store)
+  await tables.commit([write('other/1', { setTimers })])
+  const lacksCode = async (key: string) =>
+    (await tables.failing(['invoice'])).some(({ path, error }) => path.endsWith(key) && error.startsWith('NotExposed'))
+  onTestFinished(() => void vi.unstubAllEnvs())
+
+  const replaceCode = async (nursery: Nursery) => {
+    vi.stubEnv('INVOICES', 'old')
+    await nursery.startActor('older', { modules })
+    await eventually('the others lack code', async () => (await lacksCode('unused')) && (await lacksCode('late')))
+    expect(await lacksCode('recent')).toBe(false)
+    vi.stubEnv('INVOICES', '')
+    await nursery.startActor('newer', { modules })
+    expect(await signatures('recent')).toEqual(['newer 1'])
+    nursery.cancel()
+  }
+  await run(() => openNursery(replaceCode), { store, logLevel: 'silent' })
+  expect(existsSync(file)).toBe(false)
 })
