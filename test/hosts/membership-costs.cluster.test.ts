@@ -1,4 +1,4 @@
-// Long: it waits for old links to close, and for all that follows each death.
+// Alone: a busy neighbour delays dials and probes, which can double the handshakes after a crash.
 import { expect, test } from 'vitest'
 import { deadline } from '../support/headroom.ts'
 import { type Cost, costOf } from './support/counted/cost.ts'
