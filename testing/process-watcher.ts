@@ -170,7 +170,7 @@ export function watchLeftovers(ms = 5_000): () => Promise<void> {
 /** The part of {@link watchLeftovers} that looks only at this process: its sockets, handles and timers. */
 export function watchResources(ms: number): () => Promise<void> {
   // Node opens these at their first use, and they would count as leftovers.
-  void [process.stdout, process.stderr]
+  const _stdio = [process.stdout, process.stderr]
   const before = countResources()
   return async () => {
     await eventually('nothing is left', () => expectEmpty(resourcesBeyond(before)), ms)

@@ -1,5 +1,3 @@
-import type { Stream } from '@libp2p/interface'
-import type { AbstractStream } from '@libp2p/utils'
 import { ActorDied, type ActorRef } from '../node/errors/errors.ts'
 import { silentLogger } from '../node/network/libp2p-logger.ts'
 import { CancelScope, untilCancelled } from '../node/scopes/cancel-scope.ts'
@@ -21,9 +19,6 @@ import { Socket } from './socket.ts'
 import { Watches } from './watches.ts'
 
 let connections = 0
-
-/** A sixteenth of yamux's smallest window, so the sender never waits for the rest. */
-const WINDOW_UPDATE_BYTES = 16 * 1024
 
 /** A page's connection to its gateway, with the one lane that carries all calls. */
 export class Connection implements CallOpener {
@@ -120,10 +115,9 @@ export class Connection implements CallOpener {
   async watches(): Promise<Watches> {
     const close = (): void => this.close('the connection was lost')
     this.pulse.noteRequest()
-    this.#watches ??= newStream(this.#muxer, WATCHES_PROTOCOL, this.#life.signal).then((stream) => {
-      batchWindowUpdates(stream)
-      return new Watches(libp2pWire(stream, this.#owner), this.gateway, close)
-    })
+    this.#watches ??= newStream(this.#muxer, WATCHES_PROTOCOL, this.#life.signal).then(
+      (stream) => new Watches(libp2pWire(stream, this.#owner), this.gateway, close),
+    )
     try {
       return await this.#watches
     } catch (cause) {
@@ -183,21 +177,4 @@ export class Connection implements CallOpener {
       this.#lane.openings.release()
     }
   }
-}
-
-/**
- * Yamux answers each frame with a window update, so a gateway would read one message from each page at each change.
- * Unlike `pause`, `sendPause` withholds only those updates, and still delivers the data.
- */
-function batchWindowUpdates(stream: Stream): void {
-  const updates = stream as AbstractStream
-  let received = 0
-  updates.sendPause()
-  stream.addEventListener('message', ({ data }) => {
-    received += data.byteLength
-    if (received < WINDOW_UPDATE_BYTES || stream.status !== 'open') return
-    received = 0
-    updates.sendResume()
-    updates.sendPause()
-  })
 }

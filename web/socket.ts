@@ -8,11 +8,7 @@ const MESSAGE_BYTES = 16 * 1024
 /** A WebSocket has no drain event. */
 const DRAIN_POLL_MS = 10
 
-/**
- * A browser's WebSocket as a libp2p byte stream.
- *
- * `@libp2p/websockets` leaves the socket open after an abort or a cancelled dial, and so the gateway's calls running.
- */
+/** A browser's WebSocket as a libp2p byte stream. */
 export class Socket extends AbstractMessageStream {
   /** Rejects if the socket closes first. */
   readonly opened: Promise<void>
@@ -21,6 +17,8 @@ export class Socket extends AbstractMessageStream {
   /** The bytes that were sent since the last of them. */
   unansweredBytes = 0
   readonly #socket: WebSocket
+  /** The bytes that were received since the last write. */
+  #unconfirmedBytes = 0
   #onText: ((text: string) => void) | undefined
   #drainTimer: ReturnType<typeof setTimeout> | undefined
 
@@ -33,7 +31,7 @@ export class Socket extends AbstractMessageStream {
       this.received += 1
       this.unansweredBytes = 0
       if (typeof data === 'string') this.#onText?.(data)
-      else this.onData(new Uint8Array(data as ArrayBuffer))
+      else this.#receive(new Uint8Array(data as ArrayBuffer))
     })
     // Browsers do not tell a page why.
     socket.addEventListener('error', () => this.abort(new Error('the WebSocket failed')))
@@ -58,6 +56,7 @@ export class Socket extends AbstractMessageStream {
     for (let at = 0; at < bytes.length && this.#socket.readyState === WebSocket.OPEN; at += MESSAGE_BYTES)
       this.#socket.send(bytes.subarray(at, at + MESSAGE_BYTES))
     this.unansweredBytes += bytes.length
+    this.#unconfirmedBytes = 0
     const canSendMore = this.#socket.bufferedAmount < MAX_BUFFERED_BYTES
     if (!canSendMore) this.#awaitDrain()
     return { sentBytes: data.byteLength, canSendMore }
@@ -75,6 +74,15 @@ export class Socket extends AbstractMessageStream {
 
   async close(): Promise<void> {
     this.abort(new Error('the page closed the WebSocket'))
+  }
+
+  /** Confirms a download with empty messages. The gateway's pings wait behind it, so the page would seem silent. */
+  #receive(bytes: Uint8Array): void {
+    this.#unconfirmedBytes += bytes.length
+    this.onData(bytes)
+    if (this.#unconfirmedBytes < MESSAGE_BYTES || this.#socket.readyState !== WebSocket.OPEN) return
+    this.#unconfirmedBytes = 0
+    this.#socket.send(new Uint8Array())
   }
 
   #awaitDrain(): void {

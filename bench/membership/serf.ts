@@ -21,7 +21,9 @@ export async function startSerf(profile: 'lan' | 'wan', host: Host, seed?: Host)
   const agent = spawn(command, [...serf, 'agent', ...options, ...join], { stdio: ['ignore', 'pipe', 'inherit'] })
   const exited = once(agent, 'exit')
   const log = new AgentLog(agent.stdout)
-  const tell = async (...args: string[]): Promise<void> => void (await execute(command, [...serf, ...args], '/'))
+  const tell = async (...args: string[]): Promise<void> => {
+    await execute(command, [...serf, ...args], '/')
+  }
   await Promise.race([log.until(() => log.living.has(name)), exited])
   if (agent.exitCode !== null) throw new Error(`${name} has not started`)
   return {

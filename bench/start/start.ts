@@ -5,7 +5,7 @@ import { execute, newProject } from '../../test/support/installed.ts'
 import { type Command, type Reading, serve } from '../driver.ts'
 
 /** Their `supports-color` is older than the one that libp2p uses, as in most projects. */
-const OTHERS = ['fastify@5.12.8', 'jest@30.5.2', 'supports-color@7.2.0']
+const OTHERS = ['fastify@5.12.10', 'jest@30.5.2', 'supports-color@7.2.0']
 const UPDATED = ['libp2p', '@libp2p/utils', '@noble/curves', 'valibot', 'ms']
 /** Uncounted starts that link the packages and fill the compile cache. */
 const WARM_UPS = 3

@@ -70,7 +70,9 @@ async function burstOnTopic(kind: Kind, count: number): Promise<void> {
 async function burstOnNats(kind: Kind, count: number): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
   let waiting = SUBSCRIBERS
-  onNatsAnswer = () => void (--waiting === 0 && resolve())
+  onNatsAnswer = () => {
+    if (--waiting === 0) resolve()
+  }
   for (let left = count - 1; left >= 0; left--) {
     nats.publish(kind, kind === 'bytes' ? kilobyte(left) : JSON.stringify(price(left)))
     if (left > 0 && left % FLUSH_EVERY === 0) await nats.flush()

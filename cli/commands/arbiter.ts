@@ -5,7 +5,7 @@ import type { MeshView } from '../kit/mesh/mesh-view.ts'
 import { showMs, showTime, visible, showRef } from '../kit/output/text.ts'
 
 /** The output of `arbiter --json`. */
-export interface ArbiterReport {
+interface ArbiterReport {
   /** When the queried root learnt of this arbiter, in milliseconds since the epoch; null without an arbiter. */
   readonly since: number | null
   /** Up to 32 earlier arbiters known to the queried root, newest first. */

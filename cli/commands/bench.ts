@@ -10,11 +10,11 @@ import { showBytes, showRef, showUs } from '../kit/output/text.ts'
 import type { ControlOptions } from '../declare/control.ts'
 
 /** Default milliseconds for each of the four measurements. */
-export const BENCH_MS = 1_000
+const BENCH_MS = 1_000
 const NAMESPACE = 'greenroom-bench'
 
 /** The output of `bench --json`. */
-export interface BenchReport extends BenchNumbers {
+interface BenchReport extends BenchNumbers {
   /** Null for this command itself. */
   readonly from: ActorRef | null
   readonly to: ActorRef
@@ -70,7 +70,7 @@ function serves({ modules }: MemberSnapshot): boolean {
   return modules.includes(NAMESPACE)
 }
 
-export function drawBench({ from, to, calls, callsPerS, itemsPerS, streamBytesPerS }: BenchReport): string[] {
+function drawBench({ from, to, calls, callsPerS, itemsPerS, streamBytesPerS }: BenchReport): string[] {
   const who = from === null ? 'this command' : showRef(from)
   return [
     `from ${who} to ${showRef(to)}`,

@@ -9,7 +9,7 @@ import type { Column } from '../kit/output/table.ts'
 import type { SetupOptions } from '../declare/setup.ts'
 
 /** A named mesh, as `context list --json` prints it. */
-export interface ContextReport {
+interface ContextReport {
   readonly name: string
   readonly mesh: string
   /** Whether this is the default context. */

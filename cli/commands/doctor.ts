@@ -12,7 +12,7 @@ import { FEATURE_VIEWS } from '../feature-views/features.ts'
 import { type Finding, ok, problem, SEVERITIES, type Severity } from '../kit/views/finding.ts'
 
 /** Default timeout per root, in milliseconds, besides the time for its first reply. */
-export const EXAMINE_MS = 3_000
+const EXAMINE_MS = 3_000
 
 /** The output of `doctor --json`. */
 export interface DoctorReport {

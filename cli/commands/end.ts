@@ -13,7 +13,7 @@ import type { ControlOptions } from '../declare/control.ts'
 import { badOption, CommandError, describeFailure, EXIT, exitCodeOf } from '../kit/command-error.ts'
 
 /** An actor that was ended, as `cancel`, `drain` and `kill` print it with `--json`. */
-export interface EndReport {
+interface EndReport {
   readonly name: string
   readonly id: string
   readonly act: 'cancel' | 'drain' | 'kill'

@@ -12,7 +12,7 @@ import { showTime } from '../kit/output/text.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
 
 /** Default number of past events. */
-export const RECENT_EVENTS = 50
+const RECENT_EVENTS = 50
 /** Maximum number of past events. */
 const MAX_RECENT_EVENTS = 1_000
 

@@ -20,7 +20,7 @@ import type { Output } from '../kit/output/output.ts'
 import { showMs, visible } from '../kit/output/text.ts'
 
 /** Default `health --timeout`. @limit Internal */
-export const HEALTH_MS = 5_000
+const HEALTH_MS = 5_000
 
 /** A program that answered, as `health --json` prints it. */
 export interface HealthReport {

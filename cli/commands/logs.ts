@@ -23,7 +23,7 @@ const NO_LINES =
   "The log of an actor that has ended is only in its root's output, such as the host's journal"
 
 /** Default number of past lines. */
-export const RECENT_LINES = 100
+const RECENT_LINES = 100
 
 /** The areas of the lines that a program itself writes. */
 const PROGRAM_AREAS = new Set(['stdout', 'stderr', 'actor'])

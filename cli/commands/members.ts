@@ -8,7 +8,7 @@ import type { Column } from '../kit/output/table.ts'
 import { labelsOf, shortId, showMs, visible } from '../kit/output/text.ts'
 
 /** A root of the mesh, as `members --json` prints it. */
-export interface MemberReport {
+interface MemberReport {
   readonly name: string
   readonly id: string
   /** `silent` did not answer the command in time. */

@@ -11,8 +11,8 @@ import { shortId, showMs, visible, showRef } from '../kit/output/text.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
 
 /** Default number of pings, and milliseconds between them. */
-export const PINGS = 5
-export const PING_INTERVAL_MS = 200
+const PINGS = 5
+const PING_INTERVAL_MS = 200
 
 /** One actor in the output of `ping --json`. */
 export interface RoundTrips {

@@ -10,12 +10,12 @@ import { shortId, showBytes, showMs, showRate, showUs, visible } from '../kit/ou
 import type { InspectOptions } from '../declare/inspect.ts'
 
 /** Default sampling interval in milliseconds. */
-export const TOP_INTERVAL_MS = 1_000
+const TOP_INTERVAL_MS = 1_000
 /** Default number of actors shown. */
-export const TOP_LIMIT = 20
+const TOP_LIMIT = 20
 
 /** Maximum actors polled per round, starting with the oldest. */
-export const MAX_TOP_ASKED = 1_024
+const MAX_TOP_ASKED = 1_024
 
 /** One entry of `top --json`. */
 export interface BusyReport {

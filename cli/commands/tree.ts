@@ -8,7 +8,7 @@ import type { MeshView } from '../kit/mesh/mesh-view.ts'
 import { showName, showRef, visible } from '../kit/output/text.ts'
 
 /** The supervision trees of a mesh. `tree --json` prints them, and adds `deployedOn` to each. */
-export interface TreeReport {
+interface TreeReport {
   readonly trees: readonly ActorTree[]
   /** Roots that did not answer. */
   readonly silent: readonly { readonly name: string; readonly id: string; readonly why: string }[]

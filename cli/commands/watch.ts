@@ -8,7 +8,7 @@ import type { InspectOptions } from '../declare/inspect.ts'
 /** Default refresh interval in milliseconds. */
 export const WATCH_INTERVAL_MS = 1_000
 /** The minimum interval, which bounds the load on the mesh. */
-export const MIN_WATCH_INTERVAL_MS = 250
+const MIN_WATCH_INTERVAL_MS = 250
 
 /** Shows the dashboard, in the terminal or in a browser, until the user quits. Returns the exit code. */
 export async function watch(options: InspectOptions['watch']): Promise<number> {

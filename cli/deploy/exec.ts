@@ -68,7 +68,9 @@ async function runOnOne(
   const { stdin, stdout, stderr } = currentIo()
   const terminal = ownTerminal()
   const command = new RemoteCommand(host, portal)
-  const setRawMode = (isRaw: boolean): void => void (terminal && (stdin as NodeJS.ReadStream).setRawMode(isRaw))
+  const setRawMode = (isRaw: boolean): void => {
+    if (terminal) (stdin as NodeJS.ReadStream).setRawMode(isRaw)
+  }
   const onStart = (hasTerminal: boolean): void => {
     if (hasTerminal) setRawMode(true)
     else if (terminal !== undefined)

@@ -20,10 +20,10 @@ import type { GuestLimits } from './feature.ts'
  * each call and three for each connection, plus 256.
  * @limit Guests, with GUEST_CONNECTIONS GUEST_CALLS GUEST_BYTES_PER_SECOND
  */
-export const GUEST_INVITATION_MS = 7 * 24 * 3_600_000
-export const GUEST_CONNECTIONS = 256
-export const GUEST_CALLS = 1_024
-export const GUEST_BYTES_PER_SECOND = 64 * 1024 * 1024
+const GUEST_INVITATION_MS = 7 * 24 * 3_600_000
+const GUEST_CONNECTIONS = 256
+const GUEST_CALLS = 1_024
+const GUEST_BYTES_PER_SECOND = 64 * 1024 * 1024
 
 interface GuestOptions extends GuestLimits {
   readonly can?: string | readonly string[] | undefined

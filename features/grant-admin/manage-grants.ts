@@ -37,8 +37,8 @@ import { type ArgumentsOf } from '../../rpc/functions/define-builtin.ts'
 import { GRANT_LIST, GRANT_OFFER, GRANT_REVOKE_GUEST } from '../grants/builtins.ts'
 
 /** Default and longest lifetime. @limit Option, with MAX_GRANT_MS */
-export const GRANT_MS = 30 * 24 * 3_600_000
-export const MAX_GRANT_MS = 3_653 * 24 * 3_600_000
+const GRANT_MS = 30 * 24 * 3_600_000
+const MAX_GRANT_MS = 3_653 * 24 * 3_600_000
 
 const text = option.string()
 const reasonType = option.string(MAX_REVOKE_REASON)

@@ -22,7 +22,7 @@ import { hostedOwners } from '../../nursery/process/hosted-owners.ts'
  * Milliseconds between checks for expired grants, new files, and children that have missed an update.
  * @limit Internal
  */
-export const GRANT_SWEEP_MS = 1_000
+const GRANT_SWEEP_MS = 1_000
 /** Milliseconds that an update waits for busy children. They still get it later. */
 const CHILD_UPDATE_MS = 3_000
 

@@ -13,7 +13,7 @@ import { GuestDirectory } from './guest-directory.ts'
 import type { BootingActor } from '../../nursery/runtime/feature.ts'
 
 /** The longest pause between a guest's attempts to reconnect. @limit Internal */
-export const GUEST_RECONNECT_MS = 5_000
+const GUEST_RECONNECT_MS = 5_000
 const FIRST_RECONNECT_MS = 100
 
 /** The parts of a guest's boot. A guest runs in a private mesh, and each of its actors has its own link to the gateway. */

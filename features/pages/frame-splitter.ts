@@ -7,8 +7,8 @@ const OPENING_FLAGS = 0b0011
 const PIECE_BYTES = 16 * 1024
 
 /**
- * Cuts a page's input into small yamux frames that mean the same. Yamux itself would buffer a frame of up to 4 GiB before
- * it checks any limit, and then handle all of it without a pause.
+ * Cuts a page's input into small yamux frames that mean the same. Yamux itself would buffer a frame of up to 16 MiB before
+ * it checks its window, and then handle all of it without a pause.
  */
 export class FrameSplitter {
   readonly #header = Buffer.alloc(HEADER_BYTES)

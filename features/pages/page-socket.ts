@@ -20,12 +20,15 @@ export class PageSocket extends AbstractMessageStream {
   readonly #splitter = new FrameSplitter()
   /** The frames of each message that waits for its user's turn. */
   readonly #unread: Iterator<Buffer, undefined>[] = []
+  /** The bytes that were received since the last write. */
+  #unconfirmedBytes = 0
 
   constructor(websocket: WebSocket, socket: Socket, turns: InputTurns) {
     super({ log: silentLogger, direction: 'inbound', maxMessageSize: MESSAGE_BYTES })
     this.#websocket = websocket
     this.#socket = socket
     websocket.on('message', (message: Buffer) => {
+      this.#confirm(message.length)
       this.#unread.push(this.#splitter.split(message))
       turns.read(this)
       this.#controlFlow()
@@ -58,6 +61,7 @@ export class PageSocket extends AbstractMessageStream {
   }
 
   sendData(data: Parameters<AbstractMessageStream['sendData']>[0]): SendResult {
+    this.#unconfirmedBytes = 0
     if (data.byteLength <= JOINED_BYTES) this.#websocket.send(data.subarray())
     else for (const part of data) this.#websocket.send(part)
     return { sentBytes: data.byteLength, canSendMore: !this.#socket.writableNeedDrain }
@@ -75,6 +79,14 @@ export class PageSocket extends AbstractMessageStream {
   /** Begins to close, after all that was written. */
   async close(): Promise<void> {
     this.#websocket.close(GOING_AWAY)
+  }
+
+  /** Confirms an upload with empty messages. The page's pings wait behind it, so the server would seem silent. */
+  #confirm(bytes: number): void {
+    this.#unconfirmedBytes += bytes
+    if (this.#unconfirmedBytes < MESSAGE_BYTES) return
+    this.#unconfirmedBytes = 0
+    this.#websocket.send(Buffer.alloc(0))
   }
 
   /** Pings are answered without flow control, so a page that does not read is not read either. */

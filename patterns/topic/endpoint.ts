@@ -16,7 +16,7 @@ import { MAX_TOPIC_BUFFER, type TopicSubscribeOptions } from './subscription.ts'
 import { readTopicName } from './topic-name.ts'
 
 /** Open subscriptions per actor. @limit Topics */
-export const MAX_TOPIC_SUBSCRIPTIONS = 10_000
+const MAX_TOPIC_SUBSCRIPTIONS = 10_000
 /** Further subscriptions that an actor holds for pages, guests and the command. @limit Topics */
 const MAX_RELAYED_SUBSCRIPTIONS = 65_536
 

@@ -246,7 +246,10 @@ export class RootDirectory {
   }
 
   async #send(root: Root, changes: readonly Interest[]): Promise<void> {
-    if (!root.needsGreeting) return void (await this.#call(root, 'root', changes))
+    if (!root.needsGreeting) {
+      await this.#call(root, 'root', changes)
+      return
+    }
     // It is cleared before the call, so that a greeting that is asked for meanwhile follows this one.
     root.needsGreeting = false
     let isAnswered = false

@@ -56,7 +56,7 @@ export class LibraryScript {
     const parts = [...this.#modules].map(([file, { code, publish }]) => {
       const script = toAscii(`(function(${PARAMETERS}){'use strict';${code}\n;${publish.join(';')}})`)
       // Compile now, so that syntax errors fail the build. That also finds a name that shadows a changing import.
-      void new Script(script, { filename: file })
+      new Script(script, { filename: file })
       return script
     })
     const paths = this.files.map((file) => this.#pathOf(file))

@@ -65,7 +65,7 @@ export function linkPackages(bundle: string, entries: Entries): string {
   const linker = new Linker(bundle)
   const code = toAscii(linker.link(entries))
   // This also finds a declaration that shadows an import which had to be replaced.
-  void new Script(code)
+  new Script(code)
   const packages = [...linker.packages.values()].map(({ name, version, imports, files }) => ({
     name,
     version,

@@ -124,7 +124,9 @@ test('a caller that does not read holds up only its own command', async () => {
   const file = join(studio.folder, 'pid')
   const child = spawn(process.execPath, [COMMAND, 'exec', 'site', '--mesh', 'studio', '--', `echo $$ > ${file}; yes`])
   await using _killing = {
-    [Symbol.asyncDispose]: async () => void (child.kill('SIGKILL') && (await once(child, 'exit'))),
+    [Symbol.asyncDispose]: async () => {
+      if (child.kill('SIGKILL')) await once(child, 'exit')
+    },
   }
   await once(child.stdout, 'readable')
   expect((await command(0, 'exec', 'site', '--', 'echo', 'free')).stdout).toBe('free')

@@ -38,7 +38,7 @@ test('a function that the kind does not list is a type error, and NotExposed', a
   // @ts-expect-error
   await expect(plans.get('a').with({ id: '1' }).run(rename, 'ada')).rejects.toMatchObject({ code: 'NOT_EXPOSED' })
   // @ts-expect-error
-  void ((self: Self<Plan>) => self.send(plans.get('a'), rename, 'ada'))
+  const _send = (self: Self<Plan>) => self.send(plans.get('a'), rename, 'ada')
 })
 
 test('a misspelt function in the options is a type error, and InvalidArgument', () => {
@@ -155,4 +155,4 @@ async function rightPrograms(isTrial: boolean, steps: ((old: string) => unknown)
   ]
 }
 
-void [mistakes, rightPrograms]
+const _typeChecked = [mistakes, rightPrograms]

@@ -49,7 +49,9 @@ async function measure(count: number): Promise<{ costs: Costs; cable: readonly s
   for (const directory of directories) mkdirSync(directory, { mode: 0o700 })
   shareSecret('hosts', directories, randomBytes(32))
   const members: Member[] = []
-  stack.defer(async () => void (await Promise.all(members.map((member) => member.leave()))))
+  stack.defer(async () => {
+    await Promise.all(members.map((member) => member.leave()))
+  })
   const start = async (i: number): Promise<void> => {
     const host = network.hosts[i]!
     const seeds = members[0]?.addresses ?? []

@@ -28,7 +28,9 @@ test.each(['elastic', 'quorum'] as const)(
     const random = seeded(SEED)
     const laws = new Laws({ dead: deadline(2_000), frozen: deadline(5_000), deadArbiter: deadline(5_000) })
     await using stack = new AsyncDisposableStack()
-    stack.defer(async () => void (await Promise.all(members.map((member) => member.leave()))))
+    stack.defer(async () => {
+      await Promise.all(members.map((member) => member.leave()))
+    })
     const names = Array.from({ length: ROOTS }, (_, i) => `root${i}`)
     const quorum = mode === 'quorum' ? names.slice(0, ELECTORS) : undefined
     const start = async (name: string): Promise<Member> =>

@@ -41,7 +41,10 @@ describe('every wait is a cancel point that throws the reason of its scope', () 
     ],
     [
       'a nursery with an actor',
-      async () => await openPatientNursery(async (inner) => void (await inner.startActor('inner'))),
+      async () =>
+        await openPatientNursery(async (inner) => {
+          await inner.startActor('inner')
+        }),
     ],
   ]
 

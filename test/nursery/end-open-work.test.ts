@@ -140,7 +140,11 @@ describe('a nursery closes a stream that is left, and a later read names the nur
 
 test('a nursery logs the error of a stream that it closes', async () => {
   gate('r clean-up').resolve()
-  await here.mesh.act(() => openNursery(async () => void (await here.portal.run(rows, 'r', 'failing').next())))
+  await here.mesh.act(() =>
+    openNursery(async () => {
+      await here.portal.run(rows, 'r', 'failing').next()
+    }),
+  )
   expect(here.lines).toEqual([expect.stringMatching(/stream of desk#rows in clerk.*r could not commit/)])
 })
 

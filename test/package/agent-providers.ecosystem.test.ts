@@ -12,11 +12,11 @@ import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { ANSWERS, DRAFT, errorBody } from './fixtures/agent/answers.ts'
 
 const PACKAGES = [
-  'ai@7.1.5',
+  'ai@7.1.25',
   '@ai-sdk/anthropic@4.0.129',
   '@ai-sdk/google@4.0.137',
   '@ai-sdk/openai@4.0.145',
-  'zod@4.6.7',
+  'zod@4.7.4',
 ]
 const KEY = 'sk_test_hunter2'
 const PHOTO = randomBytes(900_000)

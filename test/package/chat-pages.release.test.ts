@@ -150,14 +150,18 @@ describe.skipIf(reason !== undefined)(`a chat${reason === undefined ? '' : `: ${
     await untilShown(both, 'present', 'ada bob')
 
     // A removed member sees no more.
-    await ada.evaluate(async () => void (await send('/members', ['ada'])))
+    await ada.evaluate(async () => {
+      await send('/members', ['ada'])
+    })
     await untilShown([bob], 'problem', 'NOT_GRANTED')
     await ada.evaluate(() => post('alone'))
     await untilShown([ada], 'lines', [...lines, 'ada: alone'].join('\n'))
     await untilShown([ada], 'present', 'ada')
     await untilShown([bob], 'lines', lines.join('\n'))
 
-    await ada.evaluate(async () => void (await send('/logout', {})))
+    await ada.evaluate(async () => {
+      await send('/logout', {})
+    })
     await untilShown([ada], 'status', 'closed')
     await untilShown([ada], 'problem', 'LOGIN_REFUSED')
   })

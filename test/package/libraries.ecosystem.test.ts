@@ -15,7 +15,7 @@ import { type DatabaseWitness, type HttpWitness, watchHttp, watchPostgres, watch
 
 const PACKAGES = [
   '@trpc/server@11.37.2',
-  '@types/node@26.6.6',
+  '@types/node@26.6.13',
   '@types/pg@8.23.1',
   'axios@1.23.0',
   'bottleneck@2.19.5',
@@ -29,7 +29,7 @@ const PACKAGES = [
   'p-queue@10.0.0',
   'pg@8.23.1',
   'rxjs@7.8.2',
-  'zod@4.6.7',
+  'zod@4.7.4',
 ]
 
 interface Row {

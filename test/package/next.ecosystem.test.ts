@@ -22,7 +22,7 @@ const MANIFEST = {
   name: 'app',
   scripts: { build: 'next build', start: 'next start' },
   dependencies: { next: '16.4.3', pg: '8.23.1', react: '19.3.1', 'react-dom': '19.3.1', swr: '2.5.1' },
-  devDependencies: { '@types/node': '26.6.6', '@types/react': '19.3.4', typescript: '5.9.3' },
+  devDependencies: { '@types/node': '26.6.13', '@types/react': '19.3.4', typescript: '5.9.3' },
 }
 const OFFLINE = {
   ...NO_TELEMETRY,

@@ -59,7 +59,7 @@ describe('the package', () => {
       const entries = ['greenroom', 'greenroom/observe', 'greenroom/store', 'greenroom/testing', 'greenroom/bundled']
       for (const args of [...entries.map((name) => ['--input-type=module', '-e', `import '${name}'`]), [COMMAND, 'up']])
         await expect(execute(node, args, project)).rejects.toThrow(
-          `greenroom needs Node 22.18+ or 24.2+, but this is Node ${version}.`,
+          `greenroom needs Node 26 or later, but this is Node ${version}.`,
         )
     },
     INSTALL_MS,

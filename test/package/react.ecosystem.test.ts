@@ -13,9 +13,9 @@ const VITE = 'node_modules/vite/bin/vite.js'
 const PACKAGES = [
   'react@19.3.1',
   'react-dom@19.3.1',
-  'zod@4.6.7',
+  'zod@4.7.4',
   'vite@8.3.8',
-  '@types/node@26.6.6',
+  '@types/node@26.6.13',
   '@types/react@19.3.4',
   '@types/react-dom@19.3.0',
 ]

@@ -27,7 +27,7 @@ describe.skipIf(reason !== undefined)(
     let project: string
     beforeAll(async () => {
       project = await newRecipeProject()
-      await npm(['install', '--save-dev', 'vitest@5.1.1'], project)
+      await npm(['install', '--save-dev', 'vitest@5.1.2'], project)
     }, INSTALL_MS)
     afterAll(async () => await rm(project, { recursive: true, force: true }))
     expectNothingLeft(10_000)

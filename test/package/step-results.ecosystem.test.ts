@@ -6,13 +6,13 @@ import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { startPostgres, whyNoPostgres } from '../support/postgres.ts'
 
 const PACKAGES = [
-  'ai@7.1.5',
+  'ai@7.1.25',
   'axios@1.23.0',
   'decimal.js@10.6.0',
   'drizzle-orm@0.45.4',
   'pg@8.23.1',
   'stripe@23.4.0',
-  'zod@4.6.7',
+  'zod@4.7.4',
 ]
 const SECRET = 'sk_test_hunter2'
 const SEEN = {

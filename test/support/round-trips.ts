@@ -48,10 +48,9 @@ export async function countRoundTrips(release?: Release): Promise<RoundTrips> {
   await using hub = startEnd(program, folder.path, 'hub')
   await using near = startEnd(program, folder.path, 'near')
   const port = await freePort()
-  using link = await startSteppedLink(
-    port,
-    async () => void (await Promise.all([hub.order('settle'), near.order('settle')])),
-  )
+  using link = await startSteppedLink(port, async () => {
+    await Promise.all([hub.order('settle'), near.order('settle')])
+  })
   await hub.order('serve', String(link.port), String(port), join(folder.path, 'socket'))
   const joined = await link.count(async () => await near.order('join', String(link.port)))
   const joinDials = link.dials

@@ -10,6 +10,8 @@ export async function twoHosts(): Promise<{ here: Network; there: Network } & As
   return {
     here,
     there,
-    [Symbol.asyncDispose]: async () => void (await Promise.all([here.stop(), there.stop()])),
+    [Symbol.asyncDispose]: async () => {
+      await Promise.all([here.stop(), there.stop()])
+    },
   }
 }

@@ -80,7 +80,9 @@ test('concurrent scrapes share one reading', async () => {
     return 'a 1\n'
   })
   let arrived = 0
-  const count = (): void => void arrived++
+  const count = (): void => {
+    arrived += 1
+  }
   subscribe('http.server.request.start', count)
   onTestFinished(() => void unsubscribe('http.server.request.start', count))
   const asked = [ask('/metrics'), ask('/metrics'), ask('/metrics')]

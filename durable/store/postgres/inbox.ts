@@ -42,8 +42,12 @@ export function postgresInbox(pool: Pool, schema: string, storeId: string): Stor
       const rows = await ask<{ name: string | null }>(sql.lastRequests, paths)
       return rows.map(({ name }) => name ?? undefined)
     },
-    drop: async ({ path, name }) => void (await ask(sql.drop, path, name)),
-    deleteOrphans: async () => void (await ask(sql.deleteOrphans)),
+    drop: async ({ path, name }) => {
+      await ask(sql.drop, path, name)
+    },
+    deleteOrphans: async () => {
+      await ask(sql.deleteOrphans)
+    },
   }
 }
 

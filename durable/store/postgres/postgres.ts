@@ -108,8 +108,9 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
     due: async (kinds, until, after) =>
       await ask(sql.due, kinds, whole(until), after?.due ?? Number.MIN_SAFE_INTEGER, after?.id ?? ''),
     failing: async (kinds) => await ask(sql.failing, kinds),
-    postpone: async (timer) =>
-      void (await ask(sql.postpone, timer.path, timer.name, timer.id, timer.due, timer.attempts, timer.error)),
+    postpone: async (timer) => {
+      await ask(sql.postpone, timer.path, timer.name, timer.id, timer.due, timer.attempts, timer.error)
+    },
     async swapTimers(swaps, mustSync) {
       const rows = swaps.map(({ from: { path, name, id: timerId, due, attempts, error }, to, body }) => ({
         path,

@@ -77,7 +77,7 @@ function returningLast(code: string): string | undefined {
 function parses(code: string): boolean {
   try {
     // A private name is valid in the frame, although not here.
-    void new Script(code.replaceAll('#', '_'))
+    new Script(code.replaceAll('#', '_'))
     return true
   } catch {
     return false

@@ -132,6 +132,7 @@ export class Sources {
       const root = payload.sourceRoot ? payload.sourceRoot.replace(/\/?$/, '/') : ''
       const files = new Map<string, string>()
       for (const [index, source] of payload.sources.entries()) {
+        if (source === null) continue
         const path = this.#shownFile(isAbsolute(source) ? source : pathOf(new URL(root + source, base).href))
         files.set(source, path)
         const text = payload.sourcesContent?.[index]

@@ -8,10 +8,7 @@ interface WindowFields {
   sendWindowUpdate?(): void
 }
 
-/**
- * Raises a stream's yamux window at once, where yamux would take a round trip for each doubling. The stream must never
- * be paused, because the window may exceed its read buffer.
- */
+/** Raises a stream's yamux window at once, where yamux would take a round trip for each doubling. */
 export function widenStreamWindow(stream: Stream, bytes: number): void {
   const fields = stream as WindowFields
   const { recvWindow, maxStreamWindowSize } = fields
@@ -22,6 +19,8 @@ export function widenStreamWindow(stream: Stream, bytes: number): void {
   if (recvWindow >= bytes || stream.status !== 'open') return
   fields.recvWindow = bytes
   fields.maxStreamWindowSize = bytes
+  // Yamux shrinks a window that exceeds the read buffer.
+  stream.maxReadBufferLength = Math.max(stream.maxReadBufferLength, bytes)
   try {
     fields.sendWindowUpdate()
   } catch (error) {

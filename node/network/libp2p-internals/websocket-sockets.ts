@@ -1,5 +1,5 @@
-// `@libp2p/websockets` uses only what a browser's WebSocket offers. So it cannot abort a connection, pause reading or
-// notice a drain, and an invalid frame raises an uncaught error. This file gives its connections their real sockets.
+// `@libp2p/websockets` uses only what a browser's WebSocket offers. So it cannot pause reading or notice a drain.
+// This file gives its connections their real sockets.
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type ListenOptions, Server, Socket } from 'node:net'
@@ -67,12 +67,6 @@ export function listenWith(transport: Transport, upgrader: Upgrader, maxPayload:
   // Without `exclusive`, all workers of node:cluster share one port.
   const listen = server.listen.bind(server)
   Object.assign(server, { listen: (options: ListenOptions) => listen({ ...options, exclusive: true }) })
-  const close = listener.close.bind(listener)
-  listener.close = async () => {
-    // The listener knows a socket only after its first byte, but waits for all of them.
-    for (const socket of waiting.keys()) socket.destroy()
-    await close()
-  }
   return listener
 }
 
@@ -93,7 +87,6 @@ function attachSocket(maConn: MultiaddrConnection, onOpen: OnOpen): Socket | und
   const socket = new FramedSocket(raw, (bytes, onWritten) => websocket.send(bytes, onWritten))
   Object.assign(connection, { socket })
   connection.sendData = (data) => socket.writeAll(data)
-  connection.sendReset = () => websocket.terminate()
   connection.sendPause = () => websocket.pause()
   connection.sendResume = () => websocket.resume()
   connection.sendClose = async (options) => {

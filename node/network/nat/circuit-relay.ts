@@ -22,7 +22,7 @@ import { describeError } from '../../errors/errors.ts'
 
 /** Connected actors that hold a reservation at one relay. @limit Internal */
 // Further actors are reachable only from their own machine.
-export const MAX_RELAYED_ACTORS = 4_096
+const MAX_RELAYED_ACTORS = 4_096
 
 /** Milliseconds that a request to or through a relay may take. A busy peer answers late; callers set shorter limits. */
 const RELAY_REQUEST_MS = 3_600_000

@@ -55,7 +55,12 @@ export function lazyRelay(secrets: MeshSecrets): LazyRelay {
       },
     } as Transport & { stop(): Promise<void> }
   }
-  return { make, load: async () => void (await loaded()) }
+  return {
+    make,
+    load: async () => {
+      await loaded()
+    },
+  }
 }
 
 /**

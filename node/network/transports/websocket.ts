@@ -15,7 +15,8 @@ export const MAX_WEBSOCKET_MESSAGE_BYTES = 1024 * 1024
 
 /** libp2p's WebSocket transport, with a keep-alive. */
 export function webSocketTransport(components: WebSocketsComponents): Pick<Transport, 'dial' | 'createListener'> {
-  const stock = webSockets()(components)
+  // `listenWith` has its own timeout, which leaves out the time that this process was blocked.
+  const stock = webSockets({ inboundHandshakeTimeout: 0 })(components)
   return {
     dial: async (address, options) => await dialWith(stock, address, options, connect, pingWhenQuiet),
     createListener: ({ upgrader }) => listenWith(stock, upgrader, MAX_WEBSOCKET_MESSAGE_BYTES, pingWhenQuiet),

@@ -70,7 +70,9 @@ test.skipIf(!hasChromium)(
   'counts failed and stuck runs on the first tab, and opens values and finished children with a click',
   { timeout: deadline(120_000) },
   async () => {
-    const ship = declare('ship', async (flow) => void (await flow.step('drive', () => ({ driver: MARKUP }))))
+    const ship = declare('ship', async (flow) => {
+      await flow.step('drive', () => ({ driver: MARKUP }))
+    })
     const order = declare('order', async (flow, _cart: object) => {
       if (flow.key === 'overlap') await Promise.all([flow.receive('a'), flow.receive('b')])
       for (const text of ['short', 'long'.repeat(5_000)]) await flow.step('page', () => text)

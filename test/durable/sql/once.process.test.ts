@@ -66,7 +66,10 @@ test('a function that throws leaves nothing, and a call can be repeated after a 
 test.for(['in turn', 'together'])('a second call %s fails the step, although its error is caught', async (how) => {
   const { result } = await startStep(async ({ once }, client) => {
     const save = () => once(client, () => insert(client))
-    await transact(client, async () => await Promise.allSettled([how === 'together' ? save() : await save(), save()]))
+    await transact(client, async () => {
+      const first = how === 'together' ? save() : await save()
+      return await Promise.allSettled([first, save()])
+    })
   })
   await expect(result()).rejects.toThrow('once twice')
 })

@@ -149,7 +149,9 @@ describe.skipIf(whyNoPostgres())('a pool of PostgreSQL connections', () => {
     const pool = poolOf(server.url)
     await pool.query('select')
     await server.sql(`alter role greenroom ${change}`)
-    onTestFinished(async () => void (await server.sql('alter role greenroom login connection limit -1')))
+    onTestFinished(async () => {
+      await server.sql('alter role greenroom login connection limit -1')
+    })
     expect((await pidsOf(pool)).size).toBe(1)
     await expect(poolOf(server.url).query('select')).rejects.toThrow(/too many connections|not permitted to log in/)
   })

@@ -91,7 +91,10 @@ export async function leaveOpenWork(folder: string, { hasBacklog = true } = {}):
 export async function expectWorkGoesOn(folder: string, { resting, hasBacklog }: OpenWork): Promise<void> {
   expect(await restingStates()).toEqual(resting)
   await expectQueriesAnswer()
-  if (!hasBacklog) await Promise.all([(await waitForActor('second')).run(startJobs, EARLY_JOBS), queueMail()])
+  if (!hasBacklog) {
+    const second = await waitForActor('second')
+    await Promise.all([second.run(startJobs, EARLY_JOBS), queueMail()])
+  }
   await expect.poll(() => jobs.count({ where: { status: 'queued' } }), patiently).toBe(EARLY_JOBS.length - SLOTS)
   await (await waitForActor('second')).run(startJobs, LATE_JOBS)
   await jobs.get(WAITING_JOB).signal('go')

@@ -56,8 +56,10 @@ export class Requests {
 
   async #request(run: Run, options: RunStartOptions, make: (run: Run) => Promise<boolean>): Promise<void> {
     const postgres = this.#random() < 0.5 ? this.#postgres : undefined
-    if (postgres === undefined)
-      return void (await make(run.with(options)).catch((cause: unknown) => Promise.reject(new Unknown('', { cause }))))
+    if (postgres === undefined) {
+      await make(run.with(options)).catch((cause: unknown) => Promise.reject(new Unknown('', { cause })))
+      return
+    }
     const id = crypto.randomUUID()
     await persistently(async () => {
       await using client = await postgres().connect()

@@ -45,7 +45,9 @@ test('showing a run needs see, its errors logs, and a kill end', async () => {
 // Security: Read a run's values with the right to read its state, or a child's with the rights to its parent
 test.each(['member', 'guest'])('a %s needs rights of their own for the values of each workflow', async (role) => {
   const pay = declare('pay', (_flow, card: string) => card)
-  const order = declare('order', async (flow, _item: string) => void (await flow.call('pay', pay, 'visa')))
+  const order = declare('order', async (flow, _item: string) => {
+    await flow.call('pay', pay, 'visa')
+  })
   await using mesh = await openTestMesh({ mesh: 'shop', profile: 'lan', gateway: true, logLevel: 'silent' })
   const replica = await mesh.startActor('replica', {
     modules: [order, pay],

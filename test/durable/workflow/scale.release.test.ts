@@ -35,11 +35,17 @@ test('a run of 12,000 steps is replayed at another replica', options, async () =
 test('12,000 children wait at once, and all clean up after a cancel', options, async () => {
   const counts = { begun: 0, cleaned: 0 }
   const child = declare('child', async (flow) => {
-    await flow.step('begin', () => void counts.begun++)
+    await flow.step('begin', () => {
+      counts.begun += 1
+    })
     try {
       await flow.sleep('long', DAY)
     } finally {
-      await flow.shield(() => flow.step('clean', () => void counts.cleaned++))
+      await flow.shield(() =>
+        flow.step('clean', () => {
+          counts.cleaned += 1
+        }),
+      )
     }
   })
   const parent = declare('parent', (flow) =>

@@ -304,7 +304,11 @@ test.each<[string, (flow: Flow, effect: () => void) => unknown, RegExp, number]>
   ['a return value that is no data', (_flow, effect) => effect, /result of job/, 0],
 ])('%s fails the run with the cure', async (_, fn, cure, effects) => {
   let count = 0
-  const job = declare('job', (flow) => fn(flow, () => void count++))
+  const job = declare('job', (flow) =>
+    fn(flow, () => {
+      count += 1
+    }),
+  )
   const { act } = await serve([job])
   await act(() => job.get('1').start())
   const error = await failureOf(act(() => job.get('1').result()))

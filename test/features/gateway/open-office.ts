@@ -23,8 +23,9 @@ export async function openOffice(gateway: TestActorOptions['gateway'] & {} = tru
   const office: Office = {
     mesh,
     root,
-    openShop: async (name) =>
-      void (await root.act(() => nursery.startActor(name, { modules: [shop, vault], groups: ['shops'] }))),
+    openShop: async (name) => {
+      await root.act(() => nursery.startActor(name, { modules: [shop, vault], groups: ['shops'] }))
+    },
     invite: async (options) => await root.act(() => invite('market', options)),
     joinAsGuest: async (can, options) => {
       const invitation = await office.invite({ can, ...options })

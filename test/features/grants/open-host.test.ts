@@ -19,7 +19,11 @@ test("an open host shows nobody a guarded actor's calls, which its owner still s
   await using _call = await owner.act(async () => {
     const items = (await guarded.startActor('till', { modules: [shop], on: 'host' })).run(watch)
     await items.next()
-    return { [Symbol.asyncDispose]: async () => void (await items.return()) }
+    return {
+      [Symbol.asyncDispose]: async () => {
+        await items.return()
+      },
+    }
   })
   expect(showTree(await owner.act(() => describeTree()))).toContain('runs shop#watch for shop')
 

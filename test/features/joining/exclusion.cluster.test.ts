@@ -85,7 +85,9 @@ test('a member that joins with the old secret during the overlap is dropped afte
     const addresses = currentActor().addresses.filter((address) => address.includes('/tcp/'))
     const joinThere = async (): Promise<void> => {
       const invitation = await invite('hosts', { addresses })
-      await on(elsewhere, async () => void (await acceptInvitation(invitation)))
+      await on(elsewhere, async () => {
+        await acceptInvitation(invitation)
+      })
     }
     // nothing runs there yet, so nobody knows a program of that machine
     await joinThere()

@@ -85,9 +85,9 @@ test('a follower gets the lines that were written while its connection was broke
   await using lines = collect(observer.logs({ actors: ['rita'], recent: 1, follow: true }))
   await lines.until('the past line', (all) => all.length > 0)
   const { network } = await rita.act(currentRuntime)
-  network.eachConnection(
-    (one) => void (one.remotePeer.toString() === observer.self.id && one.abort(new Error('reset'))),
-  )()
+  network.eachConnection((one) => {
+    if (one.remotePeer.toString() === observer.self.id) one.abort(new Error('reset'))
+  })()
   await rita.portal.run(say, 'warn', 'meanwhile')
   await lines.until('the missed line', (all) => all.length > 2)
   expect(lines.all).toMatchObject([{ text: 'recent' }, { type: 'silent' }, { text: 'meanwhile' }])

@@ -1,12 +1,18 @@
 // A page's network, on loopback, with the faults of a phone's.
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+const PACKET_BYTES = 1_400
 
 class Forwarded {
   readonly page: Socket
   readonly service: Socket
   /** While it is set, bytes and closings wait in it. */
   held: (() => void)[] | undefined
+
+  /** While it is set, bytes pass at this rate in each direction. */
+  bytesPerSecond: number | undefined
 
   constructor(page: Socket, port: number) {
     this.page = page
@@ -23,10 +29,23 @@ class Forwarded {
 
   #forward(from: Socket, to: Socket): void {
     const deliver = (effect: () => void) => (this.held === undefined ? effect() : this.held.push(effect))
-    from.on('data', (bytes) => deliver(() => to.write(bytes)))
+    let trickling = Promise.resolve()
+    from.on('data', (bytes: Buffer) => {
+      const rate = this.bytesPerSecond
+      if (rate === undefined) deliver(() => to.write(bytes))
+      else trickling = trickling.then(() => trickle(bytes, to, rate))
+    })
     from.on('error', () => from.destroy())
     // The service gets the time to act on the last bytes.
     from.on('close', () => deliver(() => void setTimeout(() => to.destroy(), to === this.service ? 50 : 0)))
+  }
+}
+
+async function trickle(bytes: Buffer, to: Socket, bytesPerSecond: number): Promise<void> {
+  for (let at = 0; at < bytes.length && !to.destroyed; at += PACKET_BYTES) {
+    const packet = bytes.subarray(at, at + PACKET_BYTES)
+    await sleep((1_000 * packet.length) / bytesPerSecond)
+    to.write(packet)
   }
 }
 
@@ -37,6 +56,7 @@ export async function openLink(port: number) {
     if (link.isOffline) return void page.destroy()
     const forwarded = new Forwarded(page, link.port)
     link.connections += 1
+    forwarded.service.on('data', () => link.serviceWrites.push(performance.now()))
     open.add(forwarded)
     forwarded.service.on('close', () => forwarded.held ?? open.delete(forwarded))
   })
@@ -48,6 +68,8 @@ export async function openLink(port: number) {
     isOffline: false,
     /** How many it has accepted. */
     connections: 0,
+    /** The times at which the service has sent bytes. */
+    serviceWrites: [] as number[],
     get heldWrites() {
       return open.values().reduce((sum, { held = [] }) => sum + held.length, 0)
     },
@@ -57,6 +79,10 @@ export async function openLink(port: number) {
     },
     resume() {
       for (const one of open) one.release()
+    },
+    /** Slows the open connections down for good. */
+    throttle(bytesPerSecond: number) {
+      for (const one of open) one.bytesPerSecond = bytesPerSecond
     },
     /** Closes only the page's side, so what it has sent during a stall still arrives at `resume`. */
     dropPage() {

@@ -27,7 +27,9 @@ export async function startNameServer(host: Host): Promise<NameServer> {
     return await within('the name server answers', answer)
   }
   return {
-    lead: async (name, to) => void (await tell({ name, to })),
+    lead: async (name, to) => {
+      await tell({ name, to })
+    },
     asked: async () => await tell({}),
     [Symbol.asyncDispose]: async () => {
       if (child.connected) child.disconnect()

@@ -125,7 +125,9 @@ export class Workload implements AsyncDisposable {
     const ended = new Set(only(this.reports, 'called').map(({ pid, id }) => `${pid} ${id}`))
     const open = only(this.reports, 'calling').filter(({ pid, id, at }) => at <= since && !ended.has(`${pid} ${id}`))
     const problems: string[] = []
-    const need = (holds: boolean, problem: string): void => void (holds || problems.push(problem))
+    const need = (holds: boolean, problem: string): void => {
+      if (!holds) problems.push(problem)
+    }
 
     for (const [i, view] of views.entries()) {
       need(view?.names.toSorted().join() === NAMES.join(), `${roots[i]!.name} sees ${view?.names.join()}`)

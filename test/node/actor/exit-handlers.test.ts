@@ -20,7 +20,9 @@ describe('exit handlers', () => {
   test('can be unregistered individually', async () => {
     const exits = new ExitHandlers()
     let calls = 0
-    const release = (): void => void calls++
+    const release = (): void => {
+      calls += 1
+    }
     const undo = exits.add(release)
     exits.add(release)
     undo()

@@ -14,8 +14,12 @@ const SLACK = 2 * 1024 * 1024
 
 const forever = 1_000_000
 const verbs = [
-  async (body: () => Promise<void>) => void (await cancelScope(body)),
-  async (body: () => Promise<void>) => void (await moveOnAfter(forever, body)),
+  async (body: () => Promise<void>) => {
+    await cancelScope(body)
+  },
+  async (body: () => Promise<void>) => {
+    await moveOnAfter(forever, body)
+  },
   async (body: () => Promise<void>) => await failAfter(forever, body),
   async (body: () => Promise<void>) => await shield(forever, body),
 ]

@@ -335,4 +335,4 @@ async function checkTypes(nursery: Nursery): Promise<void> {
   // @ts-expect-error the argument has another type
   await openPool({ modules: [model], setup: [load, 'large'] }, () => {})
 }
-void checkTypes
+const _typeChecked = checkTypes

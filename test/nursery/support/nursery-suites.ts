@@ -383,7 +383,9 @@ export function semantics(): void {
 
     test('a failing leaf cancels the whole tree, and its error has its path', async () => {
       const error = await failureOf(
-        openPatientNursery(async (nursery) => void (await nursery.runInActor('tree', growTree, 2, 2, 'failing'))),
+        openPatientNursery(async (nursery) => {
+          await nursery.runInActor('tree', growTree, 2, 2, 'failing')
+        }),
         20_000,
       )
       expect(error).toMatchObject({

@@ -4,7 +4,7 @@ export const NEST_PACKAGES = [
   '@nestjs/common@12.8.0',
   '@nestjs/core@12.8.0',
   '@nestjs/platform-fastify@12.6.3',
-  '@types/node@26.6.6',
+  '@types/node@26.6.13',
   'reflect-metadata@0.2.2',
   'rxjs@7.8.2',
   'typescript@6.0.3',

@@ -37,7 +37,7 @@ const LINKED = [
 /** Returns the project's folder. The caller removes it. */
 export async function newRecipeProject(): Promise<string> {
   const manifest = JSON.parse(/```json\n(.*)/.exec(recipe('web-service'))![1]!) as { name: string }
-  const project = await newProject({ manifest, packages: ['fastify@5.12.8', 'pg@8.23.1'], saveDev: true })
+  const project = await newProject({ manifest, packages: ['fastify@5.12.10', 'pg@8.23.1'], saveDev: true })
   for (const { file, code } of PAGES.flatMap(quotedExamples)) await writeFile(join(project, basename(file)), code)
   for (const file of LINKED) await writeFile(join(project, basename(file)), readProjectFile(`examples/${file}`))
   await writeFile(join(project, 'prod.env'), `API_TOKEN=${TOKEN}\n`)

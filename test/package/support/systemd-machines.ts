@@ -77,8 +77,9 @@ export class Datacentre implements AsyncDisposable {
   readonly machines: readonly SystemdMachine[]
 
   static async open(...names: string[]): Promise<Datacentre> {
-    const build = async (folder: string): Promise<void> =>
-      void (await execute('unshare', ['--mount', 'sh', '-c', BUILD_IMAGE], folder, { timeout: deadline(IMAGE_MS) }))
+    const build = async (folder: string): Promise<void> => {
+      await execute('unshare', ['--mount', 'sh', '-c', BUILD_IMAGE], folder, { timeout: deadline(IMAGE_MS) })
+    }
     return new Datacentre(join(await cachedFolder(BUILD_IMAGE, build), 'fs'), names)
   }
 

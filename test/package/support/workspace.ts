@@ -38,7 +38,7 @@ export async function newWorkspace(tool: 'npm' | 'pnpm'): Promise<string> {
     '@studio/sizes': tool === 'npm' ? '*' : 'workspace:*',
     greenroom: `file:${await packedTarball()}`,
     sharp: '0.35.6',
-    zod: '4.6.7',
+    zod: '4.7.4',
   }
   const member = { version: '1.0.0', type: 'module' }
   // For its lockfile.

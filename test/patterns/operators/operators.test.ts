@@ -14,7 +14,9 @@ beforeAll(async () => {
   remote = await mesh.startActor('remote', { modules: [producers] })
 })
 afterAll(async () => await mesh[Symbol.asyncDispose]())
-afterEach(async () => void (await eventually('all producers have ended', () => running.length === 0)))
+afterEach(async () => {
+  await eventually('all producers have ended', () => running.length === 0)
+})
 
 async function* failing(): AsyncGenerator<string> {
   yield 'last'

@@ -96,8 +96,9 @@ test('an idle worker takes over the tasks that wait behind a long one', async ()
 
 test('a draining program finishes its running task, and starts none that waits in the worker', async () => {
   const program = await mesh.startActor('program', { drainMs: 60_000 })
-  const runBoth = async (pool: Pool): Promise<void> =>
-    void (await Promise.all(['long', 0].map((key) => pool.with(IDEMPOTENT).run(hold, key))))
+  const runBoth = async (pool: Pool): Promise<void> => {
+    await Promise.all(['long', 0].map((key) => pool.with(IDEMPOTENT).run(hold, key)))
+  }
   const ended = Promise.allSettled([withFarPool({}, runBoth, program)])
   await eventually('the long task runs', () => seen.started.includes('long'))
   const left = program.leave()

@@ -35,8 +35,9 @@ async function relayed(): Promise<Relayed> {
     a,
     b,
     // to libp2p an address without a peer id is that of somebody else
-    straighten: async () =>
-      void (await a.network.dialAddress(port.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))),
+    straighten: async () => {
+      await a.network.dialAddress(port.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))
+    },
     loseRelay: async () => await relay.stop(),
     [Symbol.asyncDispose]: async () => {
       await mesh[Symbol.asyncDispose]()

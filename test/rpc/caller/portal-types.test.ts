@@ -67,8 +67,7 @@ describe('a call has the types of the function itself', () => {
       // @ts-expect-error a promise is not iterated
       for (const _ of portal.run(add, 1, 2));
       // @ts-expect-error the items are numbers
-      const items: AsyncIterable<string> = portal.run(count, 1)
-      void items
+      const _items: AsyncIterable<string> = portal.run(count, 1)
     }
     expect(portal).toBeUndefined()
   })

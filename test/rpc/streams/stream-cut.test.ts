@@ -32,7 +32,9 @@ async function watched<T>(work: Promise<T>): Promise<T> {
 
 const take = async (bytes: Uint8Array): Promise<number> => await watched(Promise.resolve(bytes.length))
 const give = async (): Promise<Uint8Array> => await watched(Promise.resolve(LARGE))
-const read = async (items: AsyncIterable<Uint8Array>): Promise<void> => void (await watched(Array.fromAsync(items)))
+const read = async (items: AsyncIterable<Uint8Array>): Promise<void> => {
+  await watched(Array.fromAsync(items))
+}
 const listen = async (context: Context<never, Uint8Array>): Promise<void> => await read(context.stream())
 async function talk(context: Context<Uint8Array, never>): Promise<void> {
   await watched(context.stream().send(LARGE))

@@ -27,7 +27,9 @@ const released = (): string[] => readFileSync(join(folder, 'log'), 'utf8').trim(
 test('a one-shot that returns runs its onExit handlers, even with graceMs 0', async () => {
   await using _mesh = await joinMesh({ startMethod: 'thread' })
   await openNursery(
-    async (nursery) => void (await nursery.runInActor('holder', holdAndEnd, join(folder, 'log'), 'value')),
+    async (nursery) => {
+      await nursery.runInActor('holder', holdAndEnd, join(folder, 'log'), 'value')
+    },
     {
       graceMs: 0,
     },
@@ -129,7 +131,9 @@ test('a nursery that onExit leaves open ends with the actor', async () => {
   const mesh = await joinMesh({ startMethod: 'thread' })
   let block: Promise<unknown> | undefined
   currentActor().onExit(() => {
-    block = openPatientNursery(async (nursery) => void (await nursery.startActor('forgotten'))).catch((error) => error)
+    block = openPatientNursery(async (nursery) => {
+      await nursery.startActor('forgotten')
+    }).catch((error) => error)
   })
   await mesh.leave()
   expect(await within('the block', block!)).toMatchObject({ why: 'the service left the mesh' })

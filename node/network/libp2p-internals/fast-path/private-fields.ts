@@ -75,7 +75,6 @@ export interface MuxedStream extends MessageStream {
   readonly streamId: number
   readonly state: number
   sendWindowCapacity: number
-  recvWindow: number
   recvWindowCapacity: number
   sendWindowUpdate(): void
   handleWindowUpdate(frame: { header: FrameHeader }): void
@@ -125,7 +124,6 @@ const MUXED_STREAM: Shapes = {
   streamId: 'number',
   state: 'number',
   sendWindowCapacity: 'number',
-  recvWindow: 'number',
   recvWindowCapacity: 'number',
   sendWindowUpdate: 'function',
   handleWindowUpdate: 'function',

@@ -21,10 +21,10 @@ import { listenSp, netOptionsOf, type SpServer } from './sp-server.ts'
 
 /** One PAIR message. Larger values are split. @limit Internal */
 // Peers send at most one Noise frame of 64 KiB in each.
-export const MAX_PAIR_MESSAGE_BYTES = 128 * 1024
+const MAX_PAIR_MESSAGE_BYTES = 128 * 1024
 /** How long a PAIR pipe without a session stays open. @limit Internal */
 // A forwarder then dials again.
-export const IDLE_PIPE_MS = 60_000
+const IDLE_PIPE_MS = 60_000
 
 const PAIR = { protocol: 'PAIR0', maxBytes: MAX_PAIR_MESSAGE_BYTES } as const
 

@@ -42,7 +42,9 @@ export class Client {
     return {
       updates,
       next,
-      focus: async (actor, gossip) => void (await this.send('POST /focus', { page, actor, visible: [], gossip })),
+      focus: async (actor, gossip) => {
+        await this.send('POST /focus', { page, actor, visible: [], gossip })
+      },
       [Symbol.dispose]: () => void response.destroy(),
     }
   }

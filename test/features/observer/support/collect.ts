@@ -17,7 +17,9 @@ export function collect<T>(items: AsyncGenerator<T, void>): Collected<T> {
   reading.catch(() => {})
   return {
     all,
-    until: async (what, holds, ms) => void (await eventually(what, () => holds(all), ms)),
+    until: async (what, holds, ms) => {
+      await eventually(what, () => holds(all), ms)
+    },
     [Symbol.asyncDispose]: async () => {
       await items.return()
       await reading

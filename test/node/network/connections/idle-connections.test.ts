@@ -114,7 +114,9 @@ test.each([
   await using mesh = await openMesh(2)
   const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
   let connections = 0
-  b.network.eachConnection(() => void connections++)
+  b.network.eachConnection(() => {
+    connections += 1
+  })
   await (row.isCalled ? a.portalTo(b).ping() : a.network.reach(b.id, []))
   for (const { network } of [a, b])
     network.idle.start({ idleMs: IDLE_MS, keeps: () => false, mayRelay: () => row.mayRelay })
@@ -127,7 +129,9 @@ test('calls in both directions at any moment of a closing succeed, and run once 
   const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
   closeWhenIdle(a, b)
   let closings = 0
-  a.network.onDisconnect(() => void closings++)
+  a.network.onDisconnect(() => {
+    closings += 1
+  })
   // The delay stretches each step of a closing, so that calls fall into all of them.
   for (const { network } of [a, b]) network.eachConnection((connection) => void delayInput(connection, 2))
   const random = randomSource(58)

@@ -57,7 +57,6 @@ const STREAM_FIELDS = [
   'streamId',
   'state',
   'sendWindowCapacity',
-  'recvWindow',
   'recvWindowCapacity',
   'sendWindowUpdate',
   'handleWindowUpdate',

@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
 import { describe, expect, test } from 'vitest'
 import { onBytes } from '../../../../node/network/libp2p-internals/fast-path/on-bytes.ts'
+import { widenStreamWindow } from '../../../../node/network/libp2p-internals/stream-window.ts'
 import { startNetwork } from '../../../../node/network/network.ts'
 import { MAX_STREAM_WINDOW } from '../../../../node/network/libp2p-node.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
@@ -412,6 +413,19 @@ describe('what the fast path saves', () => {
     for (let i = 0; i < 3; i++) await sendAll(near, randomBytes(2_048))
     await eventually('an update leaves', () => updates.length === 1)
     expect(updates[0]).toBeGreaterThanOrEqual(window / 2)
+  })
+
+  test('a widened window stays wider than the default read buffer', async () => {
+    await using pair = await hostPair('on', 'on')
+    const [near, far] = await pair.open()
+    const sink = new Sink(far)
+    const wide = 1.5 * far.maxReadBufferLength
+    // Yamux resizes a window only if half of it is used within a few round trips.
+    Object.assign(far, { getRTT: () => 60_000 })
+    widenStreamWindow(far, wide)
+    await sendAll(near, new Uint8Array(wide))
+    await eventually('it arrives', () => sink.bytes === wide)
+    expect(far).toMatchObject({ recvWindow: wide })
   })
 
   test('a listener of bytes is called without an event, in order with what was buffered before', async () => {

@@ -65,7 +65,8 @@ test('a reservation succeeds at a relay that failed earlier', async () => {
   await using child = await host()
   await using before = await host({ identity })
   await expect(child.listenAt(relayAddress(before.addresses())!)).rejects.toThrow('could not negotiate')
-  await Promise.all([once(await child.connect(before.peerId, []), 'close'), before.stop()])
+  const connection = await child.connect(before.peerId, [])
+  await Promise.all([once(connection, 'close'), before.stop()])
   await using after = await host({ identity, relays: true })
   const relay = relayAddress(after.addresses())!
   await child.listenAt(relay)

@@ -19,7 +19,13 @@ export async function startPair(relays = false): Promise<Pair> {
     await startNetwork({ identity: await openIdentity(), secret, listen: ['/ip4/127.0.0.1/tcp/0'], relays })
   const hosts = await Promise.all([start(), start()])
   const [lower, higher] = hosts.toSorted((a, b) => (a.peerId < b.peerId ? -1 : 1)) as [Network, Network]
-  return { lower, higher, [Symbol.asyncDispose]: async () => void (await Promise.all(hosts.map((one) => one.stop()))) }
+  return {
+    lower,
+    higher,
+    [Symbol.asyncDispose]: async () => {
+      await Promise.all(hosts.map((one) => one.stop()))
+    },
+  }
 }
 
 /** Opens another connection. Without a peer id in the address, libp2p does not reuse an open one. */
