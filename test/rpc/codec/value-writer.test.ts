@@ -20,7 +20,7 @@ test.each<[string, unknown[]]>([
     'collections',
     [15, 16, 65_536].map((size) => list(size, (i) => i)).flatMap((all) => [all, new Set(all), new Map(all.entries())]),
   ],
-  ['dates', [0, 1, 999, 1_000, -1, 2 ** 32 * 1_000 - 1, 2 ** 32 * 1_000, Number.NaN].map((ms) => new Date(ms))],
+  ['dates', [0, 1, 999, 1_000, -1, 2 ** 32 * 1_000 - 1, Number.NaN].map((ms) => new Date(ms))],
   ['distant dates', [-1_001, -8.64e15, 2 ** 34 * 1_000 + 7, 8.64e15].map((ms) => new Date(ms))],
   ['bigints', list(2_200, (bits) => 2n ** BigInt(bits)).flatMap((n) => [n, n - 1n, -n, -n - 1n])],
   ['patterns', [/a/, /é{2}/giu]],
@@ -28,6 +28,15 @@ test.each<[string, unknown[]]>([
 ])('%s have the bytes that msgpackr writes', (_, values) => {
   const packr = new Packr({ moreTypes: true })
   expect(values.filter((value) => !packr.pack(value).equals(encode(value)))).toEqual([])
+})
+
+// Stored ids are hashes of encoded values, so we cannot follow msgpackr to the shorter form.
+test('a date after 2106 keeps its 96 bits, and msgpackr and we read each other', () => {
+  const date = new Date(2 ** 32 * 1_000)
+  const packr = new Packr({ moreTypes: true })
+  expect(Buffer.from(encode(date)).toString('hex')).toBe('c70cff000000000000000100000000')
+  expect(packr.unpack(encode(date))).toEqual(date)
+  expect(decode(packr.pack(date))).toEqual(date)
 })
 
 test('a bigint of a megabyte arrives exactly', () => {
