@@ -21,3 +21,10 @@ test('an install has at most 120 packages, greenroom included', () => {
 test('no dependency runs an install script', () => {
   expect(installed.filter(([path, { hasInstallScript }]) => path !== '' && hasInstallScript === true)).toEqual([])
 })
+
+// The shipped script links optional imports as it finds them here, and is not used where an install differs.
+test('no development package takes the top-level place of one that users install', () => {
+  const packages = lockfile.packages as Record<string, Entry>
+  const topLevelOf = (path: string) => packages[path.slice(path.lastIndexOf('node_modules/'))]
+  expect(installed.map(([path]) => path).filter((path) => topLevelOf(path)?.dev === true)).toEqual([])
+})
