@@ -121,6 +121,8 @@ export class GuestConnection {
       relays: new BroadcastRelay({ self, call: () => undefined, refused: () => {} }),
       builtins: functions,
       guests: { load: account.quota, screen: (id) => functions.screen(id) },
+      // On a slow link, a call's stream waits behind other transfers. The connection's pings detect a dead guest.
+      isAlive: () => true,
       onCancelActor: () => {},
     })
     if (this.#silenced !== undefined) this.#callee.silence(this.#silenced)
