@@ -3,7 +3,7 @@
 import { cp, mkdtemp, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { joinMesh } from '../../web/index.ts'
 import { whyNoNetwork } from '../hosts/support/network.ts'
 import { hasChromium, launchBrowser } from '../support/browser.ts'
@@ -21,8 +21,8 @@ const NEXT = 'node_modules/next/dist/bin/next'
 const MANIFEST = {
   name: 'app',
   scripts: { build: 'next build', start: 'next start' },
-  dependencies: { next: '16.4.3', pg: '8.23.1', react: '19.3.1', 'react-dom': '19.3.1', swr: '2.5.1' },
-  devDependencies: { '@types/node': '26.6.13', '@types/react': '19.3.4', typescript: '5.9.3' },
+  dependencies: { next: '16.5.3', pg: '8.23.1', react: '19.3.1', 'react-dom': '19.3.1', swr: '2.5.1' },
+  devDependencies: { '@types/node': '26.6.13', '@types/react': '19.3.5', typescript: '5.9.3' },
 }
 const OFFLINE = {
   ...NO_TELEMETRY,
@@ -30,7 +30,13 @@ const OFFLINE = {
   NODE_OPTIONS: `--import=${new URL('fixtures/loopback-fetch.ts', import.meta.url).href}`,
 }
 const folders: string[] = []
+const servers: Program[] = []
 const runtimeDir = useRuntimeDir()
+
+// The servers write to the runtime directory, so they stop before it goes. A SIGKILL would leave the child of `next dev`.
+afterEach(async () => {
+  for (const server of servers.splice(0)) await stop(server)
+})
 
 afterAll(async () => {
   for (const folder of folders) await rm(folder, { recursive: true, force: true })
@@ -51,8 +57,7 @@ async function newApp(): Promise<string> {
 async function startServer(cwd: string, [file, ...args]: string[], more: object): Promise<[string, Program]> {
   const env = { ...OFFLINE, HOSTNAME: '127.0.0.1', PORT: String(await unusedPort()), ...more }
   const server = await startProgram(file!, { args, cwd, env, fromModules: true })
-  // A SIGKILL would leave the child process of `next dev`.
-  onTestFinished(() => stop(server))
+  servers.push(server)
   return [`http://127.0.0.1:${env.PORT}`, server]
 }
 
