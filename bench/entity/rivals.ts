@@ -51,7 +51,7 @@ const config :Workerd.Config = (
   sockets = [(name = "http", address = "127.0.0.1:0", http = (), service = "main")]);`
 
 export async function startWorkerd(folder: string): Promise<Counters & AsyncDisposable> {
-  const load = createRequire(join(await installTools('workerd@1.20261211.1'), 'index.js'))
+  const load = createRequire(join(await installTools('workerd@1.20270101.1'), 'index.js'))
   mkdirSync(join(folder, 'objects'))
   writeFileSync(join(folder, 'worker.js'), WORKER)
   writeFileSync(join(folder, 'config.capnp'), CONFIG)

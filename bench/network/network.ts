@@ -11,7 +11,7 @@ import { head, type NetworkRow, printed, rowOf } from './table.ts'
 import { TwoHosts, whyNoTwoHosts } from './two-hosts.ts'
 import { echoTexts } from './workloads.ts'
 
-const PACKAGES = ['@grpc/grpc-js@1.14.7', 'protomux-rpc@1.10.0', '@hyperswarm/secret-stream@6.9.2', 'zeromq@6.8.0']
+const PACKAGES = ['@grpc/grpc-js@1.14.7', 'protomux-rpc@1.10.1', '@hyperswarm/secret-stream@6.9.2', 'zeromq@6.8.0']
 /** The warm-up turn of each workload, as a multiple of a counted turn. */
 const WARM_UP: Readonly<Record<Work, number>> = {
   calls: 2,

@@ -12,9 +12,9 @@ import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { ANSWERS, DRAFT, errorBody } from './fixtures/agent/answers.ts'
 
 const PACKAGES = [
-  'ai@7.1.25',
+  'ai@7.1.27',
   '@ai-sdk/anthropic@4.0.129',
-  '@ai-sdk/google@4.0.137',
+  '@ai-sdk/google@4.0.150',
   '@ai-sdk/openai@4.0.145',
   'zod@4.7.4',
 ]

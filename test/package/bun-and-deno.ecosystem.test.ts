@@ -18,7 +18,7 @@ let project: string
 let tools: string
 
 beforeAll(async () => {
-  tools = await installTools('bun@1.5.0', 'deno@2.9.6')
+  tools = await installTools('bun@1.5.0', 'deno@2.9.10')
   project = await newProject()
   await writeFiles(project, { 'import.js': 'await import(process.argv[2])', 'page.js': PAGE })
 }, INSTALL_MS)

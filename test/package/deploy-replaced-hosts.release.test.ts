@@ -31,7 +31,7 @@ const CLIENT = fixtureScript(new URL('fixtures/lasting/client.ts', import.meta.u
 /** Deploys two releases, and deletes the project. Only the variables tell a host of the database. */
 async function deployAndDelete(fleet: Fleet, store: string): Promise<void> {
   const app = join(fleet.workspace, 'app')
-  const packages = ['express@5.2.1', 'pg@8.23.1']
+  const packages = ['express@5.3.0', 'pg@8.23.1']
   await rename(await newProject({ manifest: { name: 'site', type: 'module' }, packages }), app)
   for (const edition of ['first', 'second']) {
     const variables = `GREENROOM_STORE=${store}\nTOKEN=${edition}-token\n`

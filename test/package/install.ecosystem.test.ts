@@ -29,7 +29,7 @@ beforeAll(async () => {
 afterAll(async () => await rm(work, { recursive: true, force: true }))
 
 async function pnpmAdd(args: string[], project: string) {
-  const pnpm = join(await installTools('pnpm@12.30.1'), 'node_modules/.bin/pnpm')
+  const pnpm = join(await installTools('pnpm@12.31.0'), 'node_modules/.bin/pnpm')
   await execute(pnpm, ['add', ...args], project)
 }
 

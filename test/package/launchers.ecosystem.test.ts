@@ -11,7 +11,7 @@ import { isAlive } from '../support/process-watcher.ts'
 import { startProgram } from '../support/program.ts'
 import { QUIET } from '../support/quiet.ts'
 
-const TOOLS = ['esbuild@0.28.2', 'jest@30.5.2', 'pm2@7.0.4', 'tsx@4.23.16', 'vitest@5.1.2']
+const TOOLS = ['esbuild@0.28.2', 'jest@30.5.2', 'pm2@7.1.5', 'tsx@4.23.18', 'vitest@5.1.2']
 
 const JOBS = fixtureScript(new URL('fixtures/launched/jobs.ts', import.meta.url))
 const PROGRAM = withJobs(new URL('fixtures/launched/program.ts', import.meta.url))

@@ -14,7 +14,7 @@ import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { type DatabaseWitness, type HttpWitness, watchHttp, watchPostgres, watchRedis } from './support/witnesses.ts'
 
 const PACKAGES = [
-  '@trpc/server@11.37.2',
+  '@trpc/server@11.37.7',
   '@types/node@26.6.13',
   '@types/pg@8.23.1',
   'axios@1.23.0',
@@ -22,10 +22,10 @@ const PACKAGES = [
   'dataloader@2.2.3',
   'execa@10.2.1',
   'fastq@1.20.5',
-  'got@16.3.2',
+  'got@16.4.0',
   'ioredis@6.2.0',
   'knex@3.3.0',
-  'lru-cache@11.6.10',
+  'lru-cache@11.6.12',
   'p-queue@10.0.0',
   'pg@8.23.1',
   'rxjs@7.8.2',

@@ -18,7 +18,7 @@ const PACKAGES = [
   '@fastify/cookie@11.1.6',
   '@fastify/session@11.2.2',
   '@fastify/websocket@11.3.8',
-  'hono@5.0.6',
+  'hono@5.0.9',
   '@hono/node-server@2.2.0',
   'ws@8',
 ]

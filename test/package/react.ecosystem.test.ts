@@ -14,9 +14,9 @@ const PACKAGES = [
   'react@19.3.1',
   'react-dom@19.3.1',
   'zod@4.7.4',
-  'vite@8.3.8',
+  'vite@8.4.6',
   '@types/node@26.6.13',
-  '@types/react@19.3.4',
+  '@types/react@19.3.5',
   '@types/react-dom@19.3.0',
 ]
 /** Firefox also reports each refused WebSocket to the driver as a page's error. */

@@ -6,7 +6,7 @@ import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { startPostgres, whyNoPostgres } from '../support/postgres.ts'
 
 const PACKAGES = [
-  'ai@7.1.25',
+  'ai@7.1.27',
   'axios@1.23.0',
   'decimal.js@10.6.0',
   'drizzle-orm@0.45.4',

@@ -35,7 +35,7 @@ let project: string
 
 vi.setConfig({ testTimeout: deadline(120_000) })
 beforeAll(async () => {
-  project = await newProject({ packages: ['nodemon@3.1.15', 'tsx@4.23.16', ...NEST_PACKAGES] })
+  project = await newProject({ packages: ['nodemon@3.1.15', 'tsx@4.23.18', ...NEST_PACKAGES] })
   await writeFiles(project, { ...NEST_FILES, ...sources() })
 }, INSTALL_MS)
 afterAll(async () => await rm(project, { recursive: true, force: true }))
@@ -138,7 +138,7 @@ test.each([
 
 test.each([
   ['npm install --prefer-offline', '.'],
-  ['npx --yes pnpm@12.30.1 add', '.'],
+  ['npx --yes pnpm@12.31.0 add', '.'],
   ['npm install --prefer-offline --global --prefix .', 'lib'],
 ])(
   'after %s, a program, its child and the command write only into node_modules/.cache/greenroom',

@@ -13,7 +13,7 @@ let project: string
 
 useRuntimeDir()
 beforeAll(async () => {
-  project = await newProject({ packages: ['vite@8.3.8'] })
+  project = await newProject({ packages: ['vite@8.4.6'] })
   await cp(join(checkout, 'examples/web'), project, { recursive: true })
   await execute(process.execPath, [VITE, 'build'], project)
 }, INSTALL_MS)

@@ -49,7 +49,7 @@ export const RIVALS = {
 export type RivalName = keyof typeof RIVALS
 
 async function startBoss(stack: AsyncDisposableStack): Promise<Queue> {
-  const { PgBoss } = (await load('pg-boss', '12.40.0')) as Boss
+  const { PgBoss } = (await load('pg-boss', '12.45.0')) as Boss
   const { url, ...checks } = await openDatabase(stack, "pgboss.job where state = 'active'")
   const boss = new PgBoss({ connectionString: url })
   await boss.start()
@@ -64,7 +64,7 @@ async function startBoss(stack: AsyncDisposableStack): Promise<Queue> {
 }
 
 async function startGraphile(stack: AsyncDisposableStack, worker: object): Promise<Queue> {
-  const { run, makeWorkerUtils, Logger } = (await load('graphile-worker', '0.18.0')) as Graphile
+  const { run, makeWorkerUtils, Logger } = (await load('graphile-worker', '0.18.1')) as Graphile
   const { url, ...checks } = await openDatabase(stack, 'graphile_worker.jobs')
   const runner = await run({
     connectionString: url,
@@ -110,7 +110,7 @@ async function startBullmq(
   connection: object,
   globalLimit: number | undefined,
 ): Promise<Queue> {
-  const bullmq = (await load('bullmq', '6.9.0', 'ioredis@6.2.0', 'pg@8.23.1')) as Bullmq
+  const bullmq = (await load('bullmq', '6.9.14', 'ioredis@6.2.0', 'pg@8.23.1')) as Bullmq
   const backend = on === 'postgres' ? bullmq.createPostgresBackend : undefined
   const queue = new bullmq.Queue('jobs', { connection }, backend)
   stack.defer(() => queue.close())

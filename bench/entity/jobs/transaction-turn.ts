@@ -65,7 +65,7 @@ async function compare(): Promise<Record<string, number>> {
 }
 
 await using postgres = await startDatabase()
-const graphile = (await load('graphile-worker', '0.18.0')) as Graphile
+const graphile = (await load('graphile-worker', '0.18.1')) as Graphile
 await graphile.runMigrations({ connectionString: postgres.url, logger: new graphile.Logger(() => () => {}) })
 const client = new pg.Client(postgres.url)
 await client.connect()

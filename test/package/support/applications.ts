@@ -15,10 +15,10 @@ export const SVELTEKIT: Recipe = {
       type: 'module',
       scripts: { build: 'vite build', start: 'node build' },
       devDependencies: {
-        '@sveltejs/adapter-node': '6.0.6',
-        '@sveltejs/kit': '3.7.0',
-        '@sveltejs/vite-plugin-svelte': '7.4.0',
-        svelte: '5.63.0',
+        '@sveltejs/adapter-node': '6.0.7',
+        '@sveltejs/kit': '3.7.1',
+        '@sveltejs/vite-plugin-svelte': '7.5.0',
+        svelte: '5.66.0',
         vite: '8.4.6',
       },
     }),
@@ -42,7 +42,7 @@ export const NUXT: Recipe = {
       name: 'app',
       type: 'module',
       scripts: { build: 'nuxt build', start: 'node .output/server/index.mjs' },
-      dependencies: { nuxt: '4.7.1', vue: '3.5.48', 'vue-router': '5.7.7' },
+      dependencies: { nuxt: '4.8.0', vue: '3.5.49', 'vue-router': '5.7.7' },
     }),
     '.gitignore': 'node_modules\n.nuxt\n.output\n',
     'nuxt.config.ts': "export default defineNuxtConfig({ compatibilityDate: '2025-07-15', telemetry: false })\n",
@@ -82,7 +82,7 @@ export const GRAPHILE_WORKER: Recipe = {
     'package.json': JSON.stringify({
       name: 'app',
       scripts: { start: 'graphile-worker --jobs 4' },
-      dependencies: { 'graphile-worker': '0.18.0' },
+      dependencies: { 'graphile-worker': '0.18.1' },
     }),
     '.gitignore': 'node_modules\n',
     // Without this, it exits before it has recorded its last job, under any supervisor.

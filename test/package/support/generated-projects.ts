@@ -15,11 +15,11 @@ export interface Recipe {
 
 export const NO_TELEMETRY = { NEXT_TELEMETRY_DISABLED: '1' }
 
-/** npm installs nothing that was published later, which stands in for a lockfile. Move it on with a recipe's versions. */
-export const PUBLISHED_BEFORE = '2026-12-31'
+/** npm installs nothing that was published later, which stands in for a lockfile. Move it on with any pinned version. */
+export const PUBLISHED_BEFORE = '2027-01-08'
 
 const INSTALL = ['cd app', 'npm install']
-const PNPM = 'npx pnpm@12.30.1'
+const PNPM = 'npx pnpm@12.31.0'
 
 /** Drizzle has no generator for projects. This one needs tsx for its path alias and its enum. */
 const NOTES = {
@@ -31,7 +31,7 @@ const NOTES = {
       start: 'pnpm run migrate && cross-env NODE_ENV=production tsx src/server.ts',
     },
     dependencies: { '@libsql/client': '0.18.0', 'drizzle-orm': '0.45.4' },
-    devDependencies: { 'cross-env': '10.1.0', 'drizzle-kit': '0.31.11', tsx: '4.23.16' },
+    devDependencies: { 'cross-env': '10.1.0', 'drizzle-kit': '0.31.11', tsx: '4.23.18' },
   }),
   'tsconfig.json': JSON.stringify({ compilerOptions: { paths: { '@/*': ['./src/*'] } } }),
   'pnpm-workspace.yaml': 'allowBuilds:\n  esbuild: true\n',

@@ -1,9 +1,9 @@
 /** The packages of a NestJS service, for `newProject`. */
 export const NEST_PACKAGES = [
   '@nestjs/cli@12.1.0',
-  '@nestjs/common@12.8.0',
-  '@nestjs/core@12.8.0',
-  '@nestjs/platform-fastify@12.6.3',
+  '@nestjs/common@12.9.0',
+  '@nestjs/core@12.9.0',
+  '@nestjs/platform-fastify@12.7.3',
   '@types/node@26.6.13',
   'reflect-metadata@0.2.2',
   'rxjs@7.8.2',

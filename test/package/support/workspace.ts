@@ -52,7 +52,7 @@ export async function newWorkspace(tool: 'npm' | 'pnpm'): Promise<string> {
   if (tool === 'npm') await npm(['install'], folder)
   else {
     await writeFile(join(folder, 'pnpm-workspace.yaml'), 'packages: [app, sizes]\n')
-    await execute(join(await installTools('pnpm@12.30.1'), 'node_modules/.bin/pnpm'), ['install'], folder)
+    await execute(join(await installTools('pnpm@12.31.0'), 'node_modules/.bin/pnpm'), ['install'], folder)
   }
   return folder
 }
