@@ -105,17 +105,13 @@ class Game {
       case 'stop the holder':
         if (fleet.isHub(holder)) return await this.#restartHub('SIGTERM')
         await Promise.all([fleet.end(holder, 'SIGTERM'), this.#expectHandover(run, holder)])
-        {
-          await fleet.start(holder)
-          return
-        }
+        await fleet.start(holder)
+        return
       case 'kill the holder':
         if (fleet.isHub(holder)) return await this.#restartHub('SIGKILL')
         await Promise.all([fleet.end(holder, 'SIGKILL'), this.#expectSuccessor(run, deadline(TAKEOVER_MS))])
-        {
-          await fleet.start(holder)
-          return
-        }
+        await fleet.start(holder)
+        return
       case 'restart the hub':
         return await this.#restartHub(step.signal)
       case 'partition':
