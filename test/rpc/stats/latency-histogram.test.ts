@@ -2,7 +2,6 @@
 import { GCProfiler } from 'node:v8'
 import { describe, expect, test } from 'vitest'
 import { LatencyHistogram, MAX_LATENCY_US } from '../../../rpc/stats/latency-histogram.ts'
-import { eventually } from '../../support/eventually.ts'
 import { deadline } from '../../support/headroom.ts'
 import { randomSource } from '../fixtures/random.ts'
 
@@ -125,8 +124,8 @@ describe('recording is cheap', () => {
         )
       return freed.reduce((sum, bytes) => sum + bytes, grown)
     }
-    // until V8 has optimized it, which it does in another thread, each call makes a double: 16 MB a round
-    await eventually('it is optimized', () => allocated() < 1_000_000)
-    expect(allocated()).toBeLessThan(1_000_000)
+    // One clean round shows it, and code that allocates never has one. Other rounds may make 16 MB of doubles: the
+    // test's own loop boxes its argument whenever V8 runs it in a lower tier, even after a round in the highest.
+    await expect.poll(allocated, { timeout: deadline(5_000) }).toBeLessThan(1_000_000)
   })
 })
