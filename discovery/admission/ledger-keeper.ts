@@ -174,6 +174,8 @@ export class LedgerKeeper {
   ): Promise<Confirmations & { readonly ban: Ban }> {
     const { identity, self } = this.#options
     const by = { id: self.id, name: self.name }
+    // A running save may have read a new secret. Enforcing the ban would apply it, and it would never be reported.
+    this.#handleNews()
     const entry = this.ledger.ban(peer, name, banned, why, by, identity, Date.now())
     this.#enforce([entry])
     await this.#save()

@@ -1,10 +1,13 @@
 import { writeFile } from 'node:fs/promises'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { currentLedger } from '../../../discovery/admission/ledger-keeper.ts'
 import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import { banMember, discovery, findActor, rotateSecret, unbanMember, waitForActor } from '../../../index.ts'
 import { cutOff, openTestMesh, type TestActor } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { within } from '../../support/within.ts'
 
 expectNothingLeft()
@@ -72,4 +75,33 @@ test.each([
   await within('the unban', Promise.all([made.ended, heard.ended]))
   const all = ['banned by operator', 'banned by witness', 'rotated by operator']
   expect([made.changes.toSorted(), heard.changes.toSorted()]).toEqual([all, all])
+})
+
+test('a root reports a rotation that a save has just read, although it bans a member before that save ends', async () => {
+  await using mesh = await openTestMesh({ mesh: 'studio' })
+  const operator = await mesh.startActor('operator', { machine: 'shared' })
+  const witness = await mesh.startActor('witness', { machine: 'shared' })
+  const [suspect, other] = [await mesh.startActor('suspect'), await mesh.startActor('other')]
+  await witness.act(() => Promise.all([waitForActor('suspect'), waitForActor('other')]))
+  const [made, heard] = [followChanges(operator), followChanges(witness)]
+  const announced: Promise<unknown>[] = []
+  {
+    using _partition = cutOff(operator)
+    const banOnceRead = async () => {
+      const { ledger } = currentLedger()
+      const end = performance.now() + deadline(5_000)
+      // The save's write takes several turns, so this finds it between its read and its end.
+      while (ledger.rotation === undefined && performance.now() < end) await nextTurn()
+      await banMember(other.id)
+    }
+    announced.push(witness.act(banOnceRead))
+    announced.push(operator.act(() => rotateSecret()))
+    await eventually('the operator has saved it', () => made.changes.length === 1)
+    announced.push(witness.act(() => banMember(suspect.id)))
+    await eventually('the witness has saved both', () => heard.changes.filter((c) => c.startsWith('ban')).length === 2)
+  }
+  await Promise.all(announced)
+  await witness.act(() => unbanMember(suspect.id))
+  await within('the unban', Promise.all([made.ended, heard.ended]))
+  expect(heard.changes.toSorted()).toEqual(['banned by witness', 'banned by witness', 'rotated by operator'])
 })
