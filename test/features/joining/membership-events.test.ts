@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { currentLedger } from '../../../discovery/admission/ledger-keeper.ts'
 import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import { banMember, discovery, findActor, rotateSecret, unbanMember, waitForActor } from '../../../index.ts'
-import { cutOff, openTestMesh, type TestActor } from '../../../testing/index.ts'
+import { cutOff, openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
@@ -48,16 +48,22 @@ function followChanges(root: TestActor): { readonly changes: string[]; readonly 
   return { changes, ended }
 }
 
+/** The operator and the witness share a machine, and so its files. */
+async function startRoots(mesh: TestMesh) {
+  const operator = await mesh.startActor('operator', { machine: 'shared' })
+  const witness = await mesh.startActor('witness', { machine: 'shared' })
+  const [suspect, other] = [await mesh.startActor('suspect'), await mesh.startActor('other')]
+  await witness.act(() => Promise.all([waitForActor('suspect'), waitForActor('other')]))
+  return { operator, witness, suspect, other }
+}
+
 // A root reads its machine's files whenever it saves them, which can be before the change arrives over the network.
 test.each([
   ['', async () => {}],
   [', although its own save fails', async () => await writeFile(meshPaths('studio').membership, 'damaged')],
 ])("a root enforces and reports once what it first finds in its machine's files%s", async (_, damage) => {
   await using mesh = await openTestMesh({ mesh: 'studio' })
-  const operator = await mesh.startActor('operator', { machine: 'shared' })
-  const witness = await mesh.startActor('witness', { machine: 'shared' })
-  const [suspect, other] = [await mesh.startActor('suspect'), await mesh.startActor('other')]
-  await witness.act(() => Promise.all([waitForActor('suspect'), waitForActor('other')]))
+  const { operator, witness, suspect, other } = await startRoots(mesh)
   const [made, heard] = [followChanges(operator), followChanges(witness)]
   const announced: Promise<unknown>[] = []
   {
@@ -79,10 +85,7 @@ test.each([
 
 test('a root reports a rotation that a save has just read, although it bans a member before that save ends', async () => {
   await using mesh = await openTestMesh({ mesh: 'studio' })
-  const operator = await mesh.startActor('operator', { machine: 'shared' })
-  const witness = await mesh.startActor('witness', { machine: 'shared' })
-  const [suspect, other] = [await mesh.startActor('suspect'), await mesh.startActor('other')]
-  await witness.act(() => Promise.all([waitForActor('suspect'), waitForActor('other')]))
+  const { operator, witness, suspect, other } = await startRoots(mesh)
   const [made, heard] = [followChanges(operator), followChanges(witness)]
   const announced: Promise<unknown>[] = []
   {
