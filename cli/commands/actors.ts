@@ -1,4 +1,5 @@
-import type { ActorRef, MemberSnapshot } from '../../index.ts'
+import type { ActorRef } from '../../index.ts'
+import type { MemberSnapshot } from '../../observe.ts'
 import { filterWhere } from '../kit/mesh/choose-actors.ts'
 import { byId, instanceHost } from '../kit/mesh/instance-host.ts'
 import { withMesh } from '../kit/mesh/with-mesh.ts'

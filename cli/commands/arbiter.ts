@@ -1,4 +1,4 @@
-import type { ArbiterSnapshot, ElectionSnapshot, LeadershipSnapshot } from '../../index.ts'
+import type { ArbiterSnapshot, ElectionSnapshot, LeadershipSnapshot } from '../../observe.ts'
 import { type MeshCommandOptions, withMesh } from '../kit/mesh/with-mesh.ts'
 import { EXIT } from '../kit/command-error.ts'
 import type { MeshView } from '../kit/mesh/mesh-view.ts'

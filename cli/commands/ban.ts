@@ -1,6 +1,7 @@
 import { rootsCalled } from '../../discovery/admission/ban-member.ts'
 import { currentLedger } from '../../discovery/admission/ledger-keeper.ts'
-import { type BannedMember, banMember, currentActor, unbanMember } from '../../index.ts'
+import { currentActor } from '../../index.ts'
+import { type BannedMember, banMember, unbanMember } from '../../admin.ts'
 import { EXIT } from '../kit/command-error.ts'
 import { checkConfirmed, reportConfirmations } from '../kit/mesh/check-confirmed.ts'
 import { chooseMesh } from '../kit/mesh/choose-mesh.ts'

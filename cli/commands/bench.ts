@@ -1,4 +1,5 @@
-import type { ActorRef, MemberSnapshot } from '../../index.ts'
+import type { ActorRef } from '../../index.ts'
+import type { MemberSnapshot } from '../../observe.ts'
 import { refOf } from '../../nursery/events/observed.ts'
 import { MAX_BENCH_MS } from '../kit/mesh/bench-service.ts'
 import { CommandError, EXIT } from '../kit/command-error.ts'

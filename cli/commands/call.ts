@@ -1,4 +1,5 @@
-import { type FunctionDescription, type Invoked, type MemberSnapshot, RemoteActorError } from '../../index.ts'
+import { type FunctionDescription, type Invoked, RemoteActorError } from '../../index.ts'
+import type { MemberSnapshot } from '../../observe.ts'
 import { filterByName } from '../../node/input/names.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'

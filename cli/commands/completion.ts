@@ -1,5 +1,5 @@
 import type { CommandUnknownOpts as Command } from 'commander'
-import type { MemberSnapshot } from '../../index.ts'
+import type { MemberSnapshot } from '../../observe.ts'
 import { chooseMesh } from '../kit/mesh/choose-mesh.ts'
 import { readContexts } from '../kit/mesh/contexts.ts'
 import type { MeshView } from '../kit/mesh/mesh-view.ts'

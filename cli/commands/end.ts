@@ -1,4 +1,5 @@
-import { type ActorRef, currentSignal, failAfter, type MemberSnapshot } from '../../index.ts'
+import { type ActorRef, currentSignal, failAfter } from '../../index.ts'
+import type { MemberSnapshot } from '../../observe.ts'
 import { MAX_ASKED_AT_ONCE } from '../../nursery/inspect/ask-all.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 import { DRAIN_WAIT_MS, END_MS, SUCCESSOR_WAIT_MS } from '../kit/mesh/act-timeouts.ts'

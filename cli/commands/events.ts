@@ -1,4 +1,4 @@
-import type { MeshEvent } from '../../index.ts'
+import type { MeshEvent } from '../../observe.ts'
 import { RECALLED_MS } from '../../features/observer/follow-mesh.ts'
 import { filterByIdEnd, includesName } from '../../node/input/names.ts'
 import { isRef } from '../../nursery/events/observed.ts'

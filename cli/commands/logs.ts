@@ -1,5 +1,5 @@
 import { styleText } from 'node:util'
-import type { Gap, LogLine, LogLevel, MemberSnapshot } from '../../index.ts'
+import type { Gap, LogLine, LogLevel, MemberSnapshot } from '../../observe.ts'
 import { RECALLED_MS } from '../../features/observer/follow-mesh.ts'
 import type { Condition } from '../../discovery/lookup/conditions.ts'
 import { readHosts } from '../../deploy/rollout/hosts.ts'

@@ -1,4 +1,4 @@
-import type { MemberSnapshot } from '../../index.ts'
+import type { MemberSnapshot } from '../../observe.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { withoutPeer } from '../../node/network/connections/multiaddrs.ts'
 import { type MeshCommandOptions, withMesh } from '../kit/mesh/with-mesh.ts'

@@ -1,4 +1,5 @@
-import { type ActorRef, type MemberSnapshot, sleep } from '../../index.ts'
+import { type ActorRef, sleep } from '../../index.ts'
+import type { MemberSnapshot } from '../../observe.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { EXIT } from '../kit/command-error.ts'
 import { findEach } from '../kit/mesh/find-one.ts'

@@ -1,4 +1,4 @@
-import { rotateSecret } from '../../index.ts'
+import { rotateSecret } from '../../admin.ts'
 import { describeOutdated } from '../../discovery/admission/follow-mount.ts'
 import { givenSecretFile } from '../../discovery/admission/secret-file.ts'
 import { checkConfirmed, type ConfirmationReport, reportConfirmations } from '../kit/mesh/check-confirmed.ts'

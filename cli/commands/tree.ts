@@ -1,4 +1,5 @@
-import { type ActorRef, type ActorTree, describeTree, showTree } from '../../index.ts'
+import type { ActorRef } from '../../index.ts'
+import { type ActorTree, describeTree, showTree } from '../../observe.ts'
 import { askAll, unanswered } from '../../nursery/inspect/ask-all.ts'
 import { EXIT } from '../kit/command-error.ts'
 import { findEach } from '../kit/mesh/find-one.ts'

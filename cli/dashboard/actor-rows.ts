@@ -1,6 +1,7 @@
 // Turns the model's actors into the rows that a page shows. Control characters are escaped here.
 import { hostIdIn, withoutDeploymentGroups } from '../../discovery/records/instance-group.ts'
-import type { ActorVitals, FunctionDescription } from '../../index.ts'
+import type { FunctionDescription } from '../../index.ts'
+import type { ActorVitals } from '../../observe.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import type { ActorView, MeshModel } from '../kit/model/mesh-model.ts'

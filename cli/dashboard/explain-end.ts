@@ -1,4 +1,5 @@
-import { explainActor, GreenroomError } from '../../index.ts'
+import { GreenroomError } from '../../index.ts'
+import { explainActor } from '../../observe.ts'
 import { InstanceHosts } from '../kit/model/instance-hosts.ts'
 import { showHistoryGap } from '../kit/output/show-entry.ts'
 import type { Ref, TimelineRow, Why } from '../kit/routes/messages.ts'

@@ -1,7 +1,7 @@
 // Asks each root for its neighbours, and for the changes that they have just passed to it.
 import { LOOK } from '../../discovery/shell/builtins.ts'
 import type { ArrivalSnapshot } from '../../discovery/shell/snapshot.ts'
-import type { DiscoverySnapshot } from '../../index.ts'
+import type { DiscoverySnapshot } from '../../observe.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import type { MeshView } from '../kit/mesh/mesh-view.ts'

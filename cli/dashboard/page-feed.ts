@@ -1,4 +1,5 @@
-import { type FunctionDescription, type MeshEvent, type MeshObserver, sleep } from '../../index.ts'
+import { type FunctionDescription, sleep } from '../../index.ts'
+import type { MeshEvent, MeshObserver } from '../../observe.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeFailure } from '../kit/command-error.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'

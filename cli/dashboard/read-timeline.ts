@@ -1,4 +1,4 @@
-import { readHistory } from '../../index.ts'
+import { readHistory } from '../../observe.ts'
 import { Ring } from '../../node/async/ring.ts'
 import { InstanceHosts } from '../kit/model/instance-hosts.ts'
 import { MAX_MODEL_EVENTS } from '../kit/model/mesh-model.ts'

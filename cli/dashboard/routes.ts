@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { cancelScope, failAfter, type LogLevel } from '../../index.ts'
+import { cancelScope, failAfter } from '../../index.ts'
+import type { LogLevel } from '../../observe.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { type MeshView, openMeshView } from '../kit/mesh/mesh-view.ts'
 import { explainEnd } from './explain-end.ts'

@@ -1,5 +1,5 @@
 // Turns live events and history entries into rows of the timeline.
-import type { HistoryEntry, MeshEvent } from '../../index.ts'
+import type { HistoryEntry, MeshEvent } from '../../observe.ts'
 import { isRef } from '../../nursery/events/observed.ts'
 import type { InstanceHosts } from '../kit/model/instance-hosts.ts'
 import type { Repeat } from '../kit/model/repeats.ts'

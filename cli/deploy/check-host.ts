@@ -1,6 +1,6 @@
 import { showBytes, showName } from '../kit/output/text.ts'
 import { type Finding, ok, problem, warning } from '../kit/views/finding.ts'
-import type { ActorVitals, MemberSnapshot } from '../../index.ts'
+import type { ActorVitals, MemberSnapshot } from '../../observe.ts'
 import { type DeployStats, hasFullDisk, readDeployStats } from '../../telemetry/deploy-stats.ts'
 
 /** `doctor` warns of a host's disk that has less free space than both of these. @limit Internal, with LOW_DISK_SHARE */

@@ -1,4 +1,4 @@
-import type { MemberSnapshot } from '../../index.ts'
+import type { MemberSnapshot } from '../../observe.ts'
 import { entityReplicas, type StoreFault } from '../durable/store-faults.ts'
 import type { DeploymentRow } from '../../deploy/status/deployment-rows.ts'
 

@@ -1,6 +1,7 @@
 import { readMesh } from '../../discovery/admission/mesh-files.ts'
 import type { Entry } from '../../discovery/rendezvous/rendezvous.ts'
-import { type ActorRef, type ActorVitals, type MemberSnapshot, type MeshEvent, readVitals } from '../../index.ts'
+import type { ActorRef } from '../../index.ts'
+import { type ActorVitals, type MemberSnapshot, type MeshEvent, readVitals } from '../../observe.ts'
 import { ipOf } from '../../node/network/connections/local-interfaces.ts'
 import { isExternalAddress, isRelayed } from '../../node/network/connections/multiaddrs.ts'
 import { MAX_TREE_TIMEOUT_MS } from '../../nursery/events/actor-tree.ts'

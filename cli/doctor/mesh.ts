@@ -1,4 +1,4 @@
-import type { ActorVitals, DiscoverySnapshot, MemberSnapshot } from '../../index.ts'
+import type { ActorVitals, DiscoverySnapshot, MemberSnapshot } from '../../observe.ts'
 import { ROUTE_ADVICE } from '../../node/network/routes/no-route.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import { showMs, visible, showRef } from '../kit/output/text.ts'

@@ -1,5 +1,6 @@
 import { hostname } from 'node:os'
-import { type MemberSnapshot, type Portal, readVitals } from '../../index.ts'
+import type { Portal } from '../../index.ts'
+import { type MemberSnapshot, readVitals } from '../../observe.ts'
 import { readMesh as readMeshFiles } from '../../discovery/admission/mesh-files.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { dialFailure } from '../kit/mesh/dial-failure.ts'

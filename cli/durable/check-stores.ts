@@ -1,4 +1,4 @@
-import { type ActorVitals, type MemberSnapshot, readVitals } from '../../index.ts'
+import { type ActorVitals, type MemberSnapshot, readVitals } from '../../observe.ts'
 import { askAll, type Unanswered } from '../../nursery/inspect/ask-all.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import { readEntities } from '../../telemetry/read-entities.ts'

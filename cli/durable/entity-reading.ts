@@ -2,7 +2,7 @@
 import type { ActorView } from '../kit/model/mesh-model.ts'
 import { kindOfGroup } from '../kit/output/entity-groups.ts'
 import { visible } from '../kit/output/text.ts'
-import type { PatternStats } from '../../index.ts'
+import type { PatternStats } from '../../observe.ts'
 import type { QueueFigures } from '../../telemetry/entity-stats.ts'
 import { entityRows } from './entity-rows.ts'
 import type { EntityReading, EntityRow } from './messages.ts'

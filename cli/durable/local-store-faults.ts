@@ -1,6 +1,7 @@
 // The part of `greenroom health` that concerns stores. It asks only actors of this machine.
 import { showRef, visible } from '../kit/output/text.ts'
-import type { ActorRef, ActorVitals, MemberSnapshot } from '../../index.ts'
+import type { ActorRef } from '../../index.ts'
+import type { ActorVitals, MemberSnapshot } from '../../observe.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { type EntityReplica, entityReplicas, type StoreFault } from './store-faults.ts'
 import { storeReport } from './store-report.ts'

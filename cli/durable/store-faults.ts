@@ -1,6 +1,6 @@
 // Finds store faults in the actors' discovery records. A replica is in its store's discovery group only while it can use it.
 import { isStoreGroup, servedKinds } from '../kit/output/entity-groups.ts'
-import type { MemberSnapshot } from '../../index.ts'
+import type { MemberSnapshot } from '../../observe.ts'
 
 /** `unusable`: the replica cannot use its store now. `mismatch`: another replica of one of its kinds has another store. */
 export type StoreFault = 'unusable' | 'mismatch'

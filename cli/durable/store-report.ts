@@ -1,4 +1,4 @@
-import type { ActorVitals } from '../../index.ts'
+import type { ActorVitals } from '../../observe.ts'
 import { readEntities } from '../../telemetry/read-entities.ts'
 
 /** What a replica says of its store. The texts are not escaped yet. */

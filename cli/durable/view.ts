@@ -1,4 +1,4 @@
-import type { ActorVitals } from '../../index.ts'
+import type { ActorVitals } from '../../observe.ts'
 import { readEntities } from '../../telemetry/read-entities.ts'
 import type { ActorView } from '../kit/model/mesh-model.ts'
 import { showCount, showRate, visible } from '../kit/output/text.ts'

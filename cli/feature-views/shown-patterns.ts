@@ -1,4 +1,4 @@
-import type { ActorVitals, PatternStats } from '../../index.ts'
+import type { ActorVitals, PatternStats } from '../../observe.ts'
 import { FEATURE_VIEWS } from './features.ts'
 
 /** An actor's pools, services and topics, without those that a feature uses internally. */

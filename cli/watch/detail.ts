@@ -1,4 +1,5 @@
-import type { ActorTree, ActorVitals, ChildTree, FunctionStats } from '../../index.ts'
+import type { FunctionStats } from '../../index.ts'
+import type { ActorTree, ActorVitals, ChildTree } from '../../observe.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { showCalled } from '../../node/actor/show-key.ts'
 import type { ActorView } from '../kit/model/mesh-model.ts'

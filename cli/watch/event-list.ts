@@ -1,4 +1,5 @@
-import type { ActorRef, MeshEvent } from '../../index.ts'
+import type { ActorRef } from '../../index.ts'
+import type { MeshEvent } from '../../observe.ts'
 import type { GoneView, MeshModel } from '../kit/model/mesh-model.ts'
 import { REPEAT_MS, repeatKey } from '../kit/model/repeats.ts'
 import { showEvent } from '../kit/output/show-event.ts'

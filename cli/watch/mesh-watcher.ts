@@ -1,4 +1,5 @@
-import { describeTree, failAfter } from '../../index.ts'
+import { failAfter } from '../../index.ts'
+import { describeTree } from '../../observe.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeFailure } from '../kit/command-error.ts'
 import { END_MS } from '../kit/mesh/act-timeouts.ts'

@@ -1,4 +1,4 @@
-import type { PatternStats } from '../../index.ts'
+import type { PatternStats } from '../../observe.ts'
 import type { ActorView, MeshModel } from '../kit/model/mesh-model.ts'
 import { completedBy, patternKey } from '../kit/model/rates.ts'
 import { showRate, visible } from '../kit/output/text.ts'

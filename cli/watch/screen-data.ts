@@ -1,4 +1,4 @@
-import type { ActorTree } from '../../index.ts'
+import type { ActorTree } from '../../observe.ts'
 import type { ShownLine } from '../kit/model/log-follower.ts'
 import type { MeshModel } from '../kit/model/mesh-model.ts'
 

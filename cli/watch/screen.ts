@@ -1,4 +1,4 @@
-import type { LogLevel } from '../../index.ts'
+import type { LogLevel } from '../../observe.ts'
 import { LEVELS } from '../kit/input/choices.ts'
 import type { ShownLine } from '../kit/model/log-follower.ts'
 import type { MeshModel } from '../kit/model/mesh-model.ts'

@@ -1,4 +1,5 @@
-import type { ActorRef, StreamVitals } from '../../index.ts'
+import type { ActorRef } from '../../index.ts'
+import type { StreamVitals } from '../../observe.ts'
 import type { MeshModel } from '../kit/model/mesh-model.ts'
 import { showBytes, showMs, showName, visible } from '../kit/output/text.ts'
 import { type GridColumn, type GridRow, numeric } from '../kit/views/grid.ts'

@@ -1,4 +1,5 @@
-import type { ActorRef, LogLevel } from '../../index.ts'
+import type { ActorRef } from '../../index.ts'
+import type { LogLevel } from '../../observe.ts'
 import { TOP_ORDERS } from '../kit/input/choices.ts'
 import { FEATURE_TABS } from '../feature-views/features.ts'
 

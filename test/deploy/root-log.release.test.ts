@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } 
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import type { UpReport } from '../../cli/commands/up.ts'
-import { residentRootOf } from '../../index.ts'
+import { residentRootOf } from '../../admin.ts'
 import { whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'

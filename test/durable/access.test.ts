@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { groupMembers, invite, issueGrant, type Portal, revokeGrant, waitForActor } from '../../index.ts'
+import { groupMembers, invite, type Portal, waitForActor } from '../../index.ts'
+import { issueGrant, revokeGrant } from '../../admin.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../testing/index.ts'
 import { refusalOf } from '../features/grants/support/members.ts'
 import { eventually } from '../support/eventually.ts'

@@ -1,6 +1,7 @@
 // What entities guarantee on every store.
 import { beforeEach, describe, expect, test } from 'vitest'
-import { cancelScope, currentActor, DeadlineExceeded, LimitExceeded, readVitals, sleep } from '../../index.ts'
+import { cancelScope, currentActor, DeadlineExceeded, LimitExceeded, sleep } from '../../index.ts'
+import { readVitals } from '../../observe.ts'
 import { fakeClock } from '../../testing/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { watchLeftovers } from '../support/expect-nothing-left.ts'

@@ -8,11 +8,11 @@ import {
   LimitExceeded,
   NotExposed,
   openNursery,
-  readVitals,
   type Self,
   sleep,
-  StoreFailed,
 } from '../../index.ts'
+import { readVitals } from '../../observe.ts'
+import { StoreFailed } from '../../store.ts'
 import { fakeClock, openTestMesh } from '../../testing/index.ts'
 import { advanceUntil } from '../support/advance-until.ts'
 import { eventually } from '../support/eventually.ts'

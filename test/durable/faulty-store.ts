@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { OWN_PREFIX } from '../../durable/store/format.ts'
 import { openMemory } from '../../durable/store/memory/memory.ts'
-import type { Store } from '../../index.ts'
+import type { Store } from '../../store.ts'
 
 type Fault = (commit: () => Promise<string[]>) => Promise<string[]>
 let fault: Fault | undefined

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { OWN_PREFIX } from '../../durable/store/format.ts'
-import type { Store } from '../../index.ts'
+import type { Store } from '../../store.ts'
 import { wrapStore } from './bank/fixtures/wrap-store.ts'
 import { CountedStore } from './fixtures/counted-store.ts'
 import { newFile } from './store/support.ts'

@@ -1,7 +1,8 @@
 // The store says which replicas are alive, for runs and timers alike.
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterEach, expect, test } from 'vitest'
-import { currentActor, type StoreWrite } from '../../index.ts'
+import { currentActor } from '../../index.ts'
+import type { StoreWrite } from '../../store.ts'
 import { openTestMesh } from '../../testing/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { deadline } from '../support/headroom.ts'

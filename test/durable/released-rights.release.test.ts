@@ -1,7 +1,8 @@
 // Release 0.3.0 serves entities, but takes no probes for cycles and does not report a lost store.
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { groupMembers, issueGrant, joinMesh, waitForActor } from '../../index.ts'
+import { groupMembers, joinMesh, waitForActor } from '../../index.ts'
+import { issueGrant } from '../../admin.ts'
 import { greenroom, greenroomProcess } from '../cli/support/greenroom.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'

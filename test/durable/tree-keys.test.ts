@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { describeTree, showTree } from '../../index.ts'
+import { describeTree, showTree } from '../../observe.ts'
 import type { TestActor } from '../../testing/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { gate, holding, sides } from './fixtures/ring.ts'

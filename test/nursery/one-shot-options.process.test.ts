@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { joinMesh, type Nursery, openNursery, type OneShotOptions, readVitals } from '../../index.ts'
+import { joinMesh, type Nursery, openNursery, type OneShotOptions } from '../../index.ts'
+import { readVitals } from '../../observe.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { sleepLong, statespace } from './fixtures/actors.ts'

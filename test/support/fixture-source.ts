@@ -3,14 +3,20 @@ import { transformSync } from 'rolldown/utils'
 
 const CHECKOUT_LIBRARY = new URL('../../index.ts', import.meta.url).href
 const LIBRARY_IMPORT = /'(\.\.\/)+index\.ts'/g
-const SUB_PATH_IMPORT = /'(?:\.\.\/)+(observe|admin|store|testing)(?:\/index)?\.ts'/g
+const SUB_PATH_IMPORT = /'(?:\.\.\/)+((observe|admin|store|testing)(?:\/index)?\.ts)'/g
 const SIBLING_IMPORT = /'(\.\/[\w/-]+)\.ts'/g
 
-/** The text of a fixture, for a copy outside the checkout. It imports `library` in place of the checkout's `index.ts`. */
+/**
+ * The text of a fixture, for a copy outside the checkout. It imports `library` in place of the checkout's `index.ts`.
+ *
+ * @param library a package's name, or the URL of a build's `index.ts`
+ */
 export function fixtureSource(fixture: URL, library = 'greenroom'): string {
   return readFileSync(fixture, 'utf8')
     .replaceAll(LIBRARY_IMPORT, () => `'${library}'`)
-    .replaceAll(SUB_PATH_IMPORT, "'greenroom/$1'")
+    .replaceAll(SUB_PATH_IMPORT, (_, file: string, name: string) =>
+      URL.canParse(library) ? `'${new URL(file, library).href}'` : `'greenroom/${name}'`,
+    )
 }
 
 /** The same as JavaScript, which imports the files beside it as `.js`. */

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { expose, readVitals, type RemoteStream, sleep } from '../../index.ts'
+import { expose, type RemoteStream, sleep } from '../../index.ts'
+import { readVitals } from '../../observe.ts'
 import { MAX_VITAL_ENTRIES } from '../../nursery/events/actor-vitals.ts'
 import { treeTraffic } from '../../nursery/inspect/read-vitals.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'

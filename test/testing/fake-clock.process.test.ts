@@ -2,7 +2,6 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
   claim,
   DeadlineExceeded,
-  discovery,
   failAfter,
   FencedOut,
   findActors,
@@ -13,6 +12,7 @@ import {
   sleep,
   TooManyRestarts,
 } from '../../index.ts'
+import { discovery } from '../../observe.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import { setLogLevel } from '../../node/actor/log.ts'
 import { AVOID_MS, MemberLoad } from '../../patterns/service/balancer.ts'

@@ -1,26 +1,9 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
-import {
-  bannedMembers,
-  banMember,
-  currentActor,
-  discovery,
-  explainActor,
-  findActor,
-  getArbiter,
-  invite,
-  issueGrant,
-  machineId,
-  observeMesh,
-  openNursery,
-  readHistory,
-  readVitals,
-  recordHistory,
-  revokeGrant,
-  rotateSecret,
-  waitForActor,
-} from '../../index.ts'
+import { currentActor, findActor, getArbiter, invite, observeMesh, openNursery, waitForActor } from '../../index.ts'
+import { bannedMembers, banMember, issueGrant, machineId, revokeGrant, rotateSecret } from '../../admin.ts'
+import { discovery, explainActor, readHistory, readVitals, recordHistory } from '../../observe.ts'
 import { logLevel } from '../../node/actor/log.ts'
 import { runtimeDirectory } from '../../node/system/platform.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'

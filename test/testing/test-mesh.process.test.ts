@@ -6,7 +6,6 @@ import {
   claim,
   compareFencingTokens,
   currentActor,
-  describeTree,
   failAfter,
   findActor,
   findActors,
@@ -17,6 +16,7 @@ import {
   shield,
   sleep,
 } from '../../index.ts'
+import { describeTree } from '../../observe.ts'
 import { eventually, openTestMesh } from '../../testing/index.ts'
 import { MAX_TEST_ACTORS } from '../../testing/test-mesh.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { invite, revokeGrant, topic } from '../../index.ts'
+import { invite, topic } from '../../index.ts'
+import { revokeGrant } from '../../admin.ts'
 import { encodeGuestInvitation, type GuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 import { PAGE_PING_MS, PAGE_SILENT_PINGS } from '../../web/pulse.ts'
 import type * as Web from '../../web/index.ts'

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { ActorDied, GreenroomError, LimitExceeded, NotExposed, RemoteActorError, StoreFailed } from '../../index.ts'
+import { ActorDied, GreenroomError, LimitExceeded, NotExposed, RemoteActorError } from '../../index.ts'
+import { StoreFailed } from '../../store.ts'
 import { afterError, afterProgress, FIRST_ATTEMPT } from '../../web/retry-state.ts'
 
 const replica = { name: 'carts', id: 'peer' }

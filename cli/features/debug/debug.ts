@@ -1,4 +1,5 @@
-import { ActorDied, type ActorRef, cancelScope, type MemberSnapshot } from '../../../index.ts'
+import { ActorDied, type ActorRef, cancelScope } from '../../../index.ts'
+import type { MemberSnapshot } from '../../../observe.ts'
 import type { StuckReport } from '../../../features/debug/protocol.ts'
 import type { AgentClient } from '../../../features/debug/viewer/agent-client.ts'
 import { PromptQueue } from '../../../features/debug/viewer/prompt-queue.ts'

@@ -1,5 +1,6 @@
 import { openMesh } from '../../../discovery/admission/mesh-files.ts'
-import { failAfter, type MemberSnapshot, moveOnAfter, type Portal } from '../../../index.ts'
+import { failAfter, moveOnAfter, type Portal } from '../../../index.ts'
+import type { MemberSnapshot } from '../../../observe.ts'
 import { NoRoute } from '../../../node/network/connections/dial-refusal.ts'
 import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
 import { startDebugNode } from '../../../features/debug/debug-node.ts'

@@ -1,6 +1,6 @@
 import { printGuest } from '../../kit/output/print-guest.ts'
 import { isPeerId } from '../../../discovery/records/signing.ts'
-import { acceptGrant, type GrantInfo, issueGrant, listGrants, machineId, revokeGrant } from '../../../index.ts'
+import { acceptGrant, type GrantInfo, issueGrant, listGrants, machineId, revokeGrant } from '../../../admin.ts'
 import { unquote } from '../../../node/input/unquote.ts'
 import { CommandError, EXIT } from '../../kit/command-error.ts'
 import { readInput, readInputLine } from '../../kit/input/read-input.ts'

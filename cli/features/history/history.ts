@@ -1,4 +1,4 @@
-import { type HistorySourceOptions, readHistory, verifyHistory } from '../../../index.ts'
+import { type HistorySourceOptions, readHistory, verifyHistory } from '../../../observe.ts'
 import { EXIT } from '../../kit/command-error.ts'
 import { chooseSpelling } from '../../kit/input/choices.ts'
 import { possibleNames } from '../../kit/mesh/find-one.ts'

@@ -1,4 +1,4 @@
-import { explainActor, type Explanation, type HistoryEntry, type HistorySourceOptions } from '../../../index.ts'
+import { explainActor, type Explanation, type HistoryEntry, type HistorySourceOptions } from '../../../observe.ts'
 import { type MeshCommandOptions, withMeshName } from '../../kit/mesh/with-mesh.ts'
 import { describeEntry, showActor, showEntry, showHistoryGap } from '../../kit/output/show-entry.ts'
 import { shortId, visible } from '../../kit/output/text.ts'

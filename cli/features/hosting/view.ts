@@ -1,7 +1,7 @@
 import { showRef, visible } from '../../kit/output/text.ts'
 import type { FeatureView } from '../../kit/views/feature-view.ts'
 import { type Finding, warning } from '../../kit/views/finding.ts'
-import type { ActorVitals, MemberSnapshot, StaleCodeVitals } from '../../../index.ts'
+import type { ActorVitals, MemberSnapshot, StaleCodeVitals } from '../../../observe.ts'
 import type { HostingRow } from './messages.ts'
 
 /** Shows where a hosting root has stale code. */

@@ -1,6 +1,6 @@
 // Importing a value from index.ts would make --help load the library.
 import { type ProfileName, profiles } from '../../../discovery/records/profile.ts'
-import type { LogLevel, MeshEvent } from '../../../index.ts'
+import type { LogLevel, MeshEvent } from '../../../observe.ts'
 import { unquote } from '../../../node/input/unquote.ts'
 
 /** The choice that a word means in any letter case, or else the word. */

@@ -1,5 +1,5 @@
 import { type Condition, CONDITION_FIELDS as FIELDS } from '../../../discovery/lookup/conditions.ts'
-import type { MemberSnapshot } from '../../../index.ts'
+import type { MemberSnapshot } from '../../../observe.ts'
 import { unquote } from '../../../node/input/unquote.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { chooseSpelling } from './choices.ts'

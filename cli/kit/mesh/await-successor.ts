@@ -1,5 +1,6 @@
 import { withoutPlansGroup } from '../../../discovery/records/plans-group.ts'
-import { currentSignal, failAfter, type MemberSnapshot, sleep } from '../../../index.ts'
+import { currentSignal, failAfter, sleep } from '../../../index.ts'
+import type { MemberSnapshot } from '../../../observe.ts'
 import { CommandError, describeFailure, EXIT } from '../command-error.ts'
 import { showMs, showRef } from '../output/text.ts'
 import type { MeshView } from './mesh-view.ts'

@@ -1,4 +1,4 @@
-import type { MemberSnapshot } from '../../../index.ts'
+import type { MemberSnapshot } from '../../../observe.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { type Condition, type Described, holds } from '../../../discovery/lookup/conditions.ts'
 import { hostIdIn } from '../../../discovery/records/instance-group.ts'

@@ -1,5 +1,6 @@
 import { hostIdIn } from '../../../discovery/records/instance-group.ts'
-import type { ActorRef, MemberSnapshot } from '../../../index.ts'
+import type { ActorRef } from '../../../index.ts'
+import type { MemberSnapshot } from '../../../observe.ts'
 
 export type MembersById = ReadonlyMap<string, MemberSnapshot>
 

@@ -1,5 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { type JoinedMesh, joinMesh, knownMeshes, discovery } from '../../../index.ts'
+import { type JoinedMesh, joinMesh } from '../../../index.ts'
+import { knownMeshes } from '../../../admin.ts'
+import { discovery } from '../../../observe.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
 import { openMeshView } from './mesh-view.ts'
 import { onlyAGuest } from '../../../discovery/admission/stored-mesh.ts'

@@ -1,5 +1,6 @@
 import type { Condition, Described } from '../../../discovery/lookup/conditions.ts'
-import { type Gap, type LogLine, type LogOptions, type MemberSnapshot, sleep } from '../../../index.ts'
+import { sleep } from '../../../index.ts'
+import type { Gap, LogLine, LogOptions, MemberSnapshot } from '../../../observe.ts'
 import { includesName } from '../../../node/input/names.ts'
 import { MAX_NAMED_ACTORS } from '../../../nursery/events/observed.ts'
 import { outputId } from '../../../nursery/runtime/kept-output.ts'

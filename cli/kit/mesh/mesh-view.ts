@@ -1,12 +1,6 @@
-import {
-  type ArbiterSnapshot,
-  type DiscoverySnapshot,
-  knownMeshes,
-  type MemberSnapshot,
-  type MeshObserver,
-  observeMesh,
-  type Portal,
-} from '../../../index.ts'
+import { observeMesh, type Portal } from '../../../index.ts'
+import { knownMeshes } from '../../../admin.ts'
+import type { ArbiterSnapshot, DiscoverySnapshot, MemberSnapshot, MeshObserver } from '../../../observe.ts'
 import { guestInvitationOf, readJoinTarget } from '../../../discovery/admission/join-target.ts'
 import { isProfileName, profiles } from '../../../discovery/records/profile.ts'
 import { CommandError, EXIT } from '../command-error.ts'

@@ -1,13 +1,5 @@
-import {
-  type ActorRef,
-  type ActorStats,
-  type ActorVitals,
-  type FunctionDescription,
-  type MemberSnapshot,
-  type Portal,
-  readVitals,
-  sleep,
-} from '../../../index.ts'
+import { type ActorRef, type ActorStats, type FunctionDescription, type Portal, sleep } from '../../../index.ts'
+import { type ActorVitals, type MemberSnapshot, readVitals } from '../../../observe.ts'
 import { askAll } from '../../../nursery/inspect/ask-all.ts'
 import { byId, instanceHost } from './instance-host.ts'
 import type { MeshView } from './mesh-view.ts'

@@ -1,5 +1,6 @@
 import { hostIdIn } from '../../../discovery/records/instance-group.ts'
-import type { ActorRef, MemberSnapshot, MeshEvent } from '../../../index.ts'
+import type { ActorRef } from '../../../index.ts'
+import type { MemberSnapshot, MeshEvent } from '../../../observe.ts'
 import { setNewest } from '../../../node/async/bounded.ts'
 import { shortId } from '../../../node/actor/show-name.ts'
 import { isRef } from '../../../nursery/events/observed.ts'

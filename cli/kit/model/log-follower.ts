@@ -1,4 +1,5 @@
-import { type LogLine, type MemberSnapshot, type MeshObserver, sleep } from '../../../index.ts'
+import { sleep } from '../../../index.ts'
+import type { LogLine, MemberSnapshot, MeshObserver } from '../../../observe.ts'
 import { raceTasks } from '../../../node/async/race-tasks.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { outputId } from '../../../nursery/runtime/kept-output.ts'

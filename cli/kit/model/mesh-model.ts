@@ -1,4 +1,4 @@
-import type { ActorVitals, ArbiterSnapshot, MemberSnapshot, MeshEvent } from '../../../index.ts'
+import type { ActorVitals, ArbiterSnapshot, MemberSnapshot, MeshEvent } from '../../../observe.ts'
 import type { ErrorsView } from '../mesh/read-errors.ts'
 import { InstanceHosts } from './instance-hosts.ts'
 import { type Rates, ratesBetween } from './rates.ts'

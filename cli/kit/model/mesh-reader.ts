@@ -1,4 +1,4 @@
-import { type MemberSnapshot, readVitals } from '../../../index.ts'
+import { type MemberSnapshot, readVitals } from '../../../observe.ts'
 import { askAll, unanswered } from '../../../nursery/inspect/ask-all.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { readErrors } from '../mesh/read-errors.ts'

@@ -1,4 +1,5 @@
-import type { ActorStats, ActorVitals, Latency, PatternStats } from '../../../index.ts'
+import type { ActorStats, Latency } from '../../../index.ts'
+import type { ActorVitals, PatternStats } from '../../../observe.ts'
 
 /** Minimum milliseconds between two readings for computing rates. */
 export const MIN_RATE_MS = 50

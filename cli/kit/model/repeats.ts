@@ -1,5 +1,5 @@
 import { hostIdIn } from '../../../discovery/records/instance-group.ts'
-import type { MeshEvent } from '../../../index.ts'
+import type { MeshEvent } from '../../../observe.ts'
 
 /** Milliseconds within which an equivalent event counts as a repetition. */
 export const REPEAT_MS = 60_000

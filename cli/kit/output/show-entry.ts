@@ -1,4 +1,5 @@
-import type { ActorRef, HistoryEntry, HistoryGap } from '../../../index.ts'
+import type { ActorRef } from '../../../index.ts'
+import type { HistoryEntry, HistoryGap } from '../../../observe.ts'
 import { shortVersion } from '../../../features/code/format/manifest.ts'
 import { showBytes, showMs, showRef, showTime, visible } from './text.ts'
 

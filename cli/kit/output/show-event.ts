@@ -1,4 +1,4 @@
-import type { Gap, MeshEvent } from '../../../index.ts'
+import type { Gap, MeshEvent } from '../../../observe.ts'
 import { labelsOf, showMs, showRef, visible } from './text.ts'
 
 /** Describes an event, without its time. Control characters are escaped. */

@@ -2,7 +2,8 @@ import { createRequire } from 'node:module'
 import type StringWidth from 'string-width'
 import { visible } from '../../../node/actor/safe-text.ts'
 import { shortId } from '../../../node/actor/show-name.ts'
-import type { ActorRef, MemberSnapshot } from '../../../index.ts'
+import type { ActorRef } from '../../../index.ts'
+import type { MemberSnapshot } from '../../../observe.ts'
 import { shownGroups } from './entity-groups.ts'
 
 export { visible }

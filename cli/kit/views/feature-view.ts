@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http'
-import type { ActorVitals, MemberSnapshot, PatternStats } from '../../../index.ts'
+import type { ActorVitals, MemberSnapshot, PatternStats } from '../../../observe.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import type { ActorDescription } from '../mesh/read-actor.ts'
 import type { ActorView, MeshModel } from '../model/mesh-model.ts'

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { type LogLine, joinMesh, openNursery } from '../../../index.ts'
+import { joinMesh, openNursery } from '../../../index.ts'
+import type { LogLine } from '../../../observe.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'

@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import { eventRow } from '../../../cli/dashboard/timeline-rows.ts'
 import { MeshModel } from '../../../cli/kit/model/mesh-model.ts'
 import { eventText } from '../../../cli/watch/event-list.ts'
-import type { ActorInfo, MemberSnapshot, MeshEvent } from '../../../index.ts'
+import type { ActorInfo } from '../../../index.ts'
+import type { MemberSnapshot, MeshEvent } from '../../../observe.ts'
 
 function root(name: string, id: string, host?: string): ActorInfo {
   const groups = host === undefined ? [] : [`greenroom:instance-on:${host}`]

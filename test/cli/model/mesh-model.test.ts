@@ -3,7 +3,7 @@ import { busiest } from '../../../cli/commands/top.ts'
 import { latencyBetween, ratesBetween } from '../../../cli/kit/model/rates.ts'
 import { REPEAT_MS } from '../../../cli/kit/model/repeats.ts'
 import { MAX_MODEL_EVENTS, MAX_MODEL_GONE, MeshModel } from '../../../cli/kit/model/mesh-model.ts'
-import type { ActorVitals, MemberSnapshot } from '../../../index.ts'
+import type { ActorVitals, MemberSnapshot } from '../../../observe.ts'
 
 function member(name: string, parent: string | null = null, root = parent ?? name): MemberSnapshot {
   const nothing = { addresses: [], modules: [], tags: [], groups: [], version: null, refutations: 0, changes: 0 }

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, expect } from 'vitest'
-import { type MemberSnapshot, type MeshObserver, observeMesh } from '../../../index.ts'
+import { observeMesh } from '../../../index.ts'
+import type { MemberSnapshot, MeshObserver } from '../../../observe.ts'
 import { eventually } from '../../support/eventually.ts'
 import { openTerminal, type Terminal } from './terminal.ts'
 import { startTroupe, type Troupe } from './troupe.ts'

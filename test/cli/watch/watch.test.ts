@@ -7,7 +7,7 @@ import { drawScreen } from '../../../cli/watch/screen.ts'
 import type { ScreenData } from '../../../cli/watch/screen-data.ts'
 import { MAX_FILTER, START, TABS, type ViewState } from '../../../cli/watch/view-state.ts'
 import { DEPLOYMENTS_POLL } from '../../../cli/deploy/deployment-reader.ts'
-import type { ActorVitals, MemberSnapshot } from '../../../index.ts'
+import type { ActorVitals, MemberSnapshot } from '../../../observe.ts'
 
 const NOW = 1_800_000_000_000
 

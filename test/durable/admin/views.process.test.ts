@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { currentActor, entity, joinMesh, readVitals, type Self } from '../../../index.ts'
+import { currentActor, entity, joinMesh, type Self } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { mesh } from '../../cli/support/shown.ts'
 import { eventually } from '../../support/eventually.ts'

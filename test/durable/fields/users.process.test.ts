@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
-import { invite, issueGrant, NotGranted, waitForActor } from '../../../index.ts'
+import { invite, NotGranted, waitForActor } from '../../../index.ts'
+import { issueGrant } from '../../../admin.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { joinMesh } from '../../../web/index.ts'
 import { openService, openValve, userOf } from '../../features/pages/support.ts'

@@ -1,6 +1,6 @@
 // What an idle replica costs PostgreSQL beside rows that its polls cannot see.
 import { expect, test } from 'vitest'
-import { readVitals } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { eventually } from '../../support/eventually.ts'
 import { deadline } from '../../support/headroom.ts'
 import { startPostgres, whyNoPostgres } from '../../support/postgres.ts'

@@ -1,15 +1,8 @@
 import { onTestFinished, vi } from 'vitest'
 import { replicaState } from '../../../durable/replica/replica-state.ts'
-import {
-  entity,
-  type EntityFunction,
-  type EntityKind,
-  type EntityOptions,
-  type EntityStats,
-  readVitals,
-  type Self,
-  type Store,
-} from '../../../index.ts'
+import { entity, type EntityFunction, type EntityKind, type EntityOptions, type Self } from '../../../index.ts'
+import { type EntityStats, readVitals } from '../../../observe.ts'
+import type { Store } from '../../../store.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { type FakeClock, fakeClock, openTestMesh, type TestActor } from '../../../testing/index.ts'

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { type Flow, readVitals, type WorkflowOptions } from '../../../index.ts'
+import type { Flow, WorkflowOptions } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { eventually } from '../../support/eventually.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { DAY, declare, serve, until } from './support.ts'

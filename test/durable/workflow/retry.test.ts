@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { type Flow, issueGrant, waitForActor, type WorkflowRun } from '../../../index.ts'
+import { type Flow, waitForActor, type WorkflowRun } from '../../../index.ts'
+import { issueGrant } from '../../../admin.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { refusalOf, startAndFail, world } from './retry-support.ts'
 import { DAY, declare, range, serve, until } from './support.ts'

@@ -3,15 +3,15 @@ import { z } from 'zod'
 import {
   entity,
   invite,
-  issueGrant,
   moveOnAfter,
   openNursery,
   type Self,
   StartsFailed,
-  StoreFailed,
   waitForActor,
   type WorkflowOptions,
 } from '../../../index.ts'
+import { issueGrant } from '../../../admin.ts'
+import { StoreFailed } from '../../../store.ts'
 import { checkWorkflows, openTestMesh } from '../../../testing/index.ts'
 import { refusalOf } from '../../features/grants/support/members.ts'
 import { eventually } from '../../support/eventually.ts'

@@ -1,6 +1,7 @@
 import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
-import { entity, type Flow, groupMembers, readVitals, type Self, type Workflow } from '../../../index.ts'
+import { entity, type Flow, groupMembers, type Self, type Workflow } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { fromBytes } from '../../../durable/store/format.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'

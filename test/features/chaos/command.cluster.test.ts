@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { joinMesh, openNursery, readHistory } from '../../../index.ts'
+import { joinMesh, openNursery } from '../../../index.ts'
+import { readHistory } from '../../../observe.ts'
 import { type ChaosReport } from '../../../testing/index.ts'
 import { greenroom, startGreenroom } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { ActorDied, machineId, openNursery, openPool, type RemoteActorError, waitForActor } from '../../../index.ts'
+import { ActorDied, openNursery, openPool, type RemoteActorError, waitForActor } from '../../../index.ts'
+import { machineId } from '../../../admin.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'

@@ -3,16 +3,13 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import {
-  acceptInvitation,
   broadcast,
   claim,
   DeadlineExceeded,
   findActor,
   findActors,
   invite,
-  type InviteOptions,
   joinMesh,
-  listGrants,
   observeMesh,
   openNursery,
   openPool,
@@ -20,6 +17,7 @@ import {
   topic,
   waitForActor,
 } from '../../../index.ts'
+import { acceptInvitation, type InviteOptions, listGrants } from '../../../admin.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { BUILTINS } from '../../../startup/features.ts'
 import { encodeGuestInvitation, readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'

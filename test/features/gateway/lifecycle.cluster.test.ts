@@ -1,14 +1,6 @@
 import { expect, test } from 'vitest'
-import {
-  findActors,
-  invite,
-  joinMesh,
-  listGrants,
-  observeMesh,
-  revokeGrant,
-  topic,
-  waitForActor,
-} from '../../../index.ts'
+import { findActors, invite, joinMesh, observeMesh, topic, waitForActor } from '../../../index.ts'
+import { listGrants, revokeGrant } from '../../../admin.ts'
 import { readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'
 import { greenroom, greenroomWith } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

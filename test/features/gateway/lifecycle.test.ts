@@ -1,19 +1,8 @@
 import { inspect } from 'node:util'
 import { expect, test, vi } from 'vitest'
-import {
-  findActors,
-  invite,
-  issueGrant,
-  joinMesh,
-  machineId,
-  observeMesh,
-  openNursery,
-  readHistory,
-  revokeGrant,
-  service,
-  topic,
-  waitForActor,
-} from '../../../index.ts'
+import { findActors, invite, joinMesh, observeMesh, openNursery, service, topic, waitForActor } from '../../../index.ts'
+import { issueGrant, machineId, revokeGrant } from '../../../admin.ts'
+import { readHistory } from '../../../observe.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { encodeGuestInvitation, readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'
 import { eventually } from '../../support/eventually.ts'

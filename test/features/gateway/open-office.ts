@@ -1,4 +1,5 @@
-import { invite, type InviteOptions, type JoinedMesh, joinMesh } from '../../../index.ts'
+import { invite, type JoinedMesh, joinMesh } from '../../../index.ts'
+import type { InviteOptions } from '../../../admin.ts'
 import { openTestMesh, type TestActor, type TestActorOptions, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { holdNursery } from '../../support/hold-nursery.ts'

@@ -1,4 +1,5 @@
-import { invite, type InviteOptions, type JoinedMesh, joinMesh } from '../../../index.ts'
+import { invite, type JoinedMesh, joinMesh } from '../../../index.ts'
+import type { InviteOptions } from '../../../admin.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 
 /** Starts fixtures/office.ts with one shop. Disposing stops it in order. */

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { type JoinedMesh, joinMesh, machineId, waitForActor } from '../../../index.ts'
+import { type JoinedMesh, joinMesh, waitForActor } from '../../../index.ts'
+import { machineId } from '../../../admin.ts'
 import { AgentClient } from '../../../features/debug/viewer/agent-client.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import type { Target } from '../../../rpc/caller/target.ts'

@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { issueGrant, joinMesh, machineId, revokeGrant } from '../../../index.ts'
+import { joinMesh } from '../../../index.ts'
+import { issueGrant, machineId, revokeGrant } from '../../../admin.ts'
 import { EXPIRED_GRANT_MS } from '../../../features/grants/grant-store.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'

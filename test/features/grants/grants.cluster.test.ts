@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { joinMesh, machineId, openNursery, waitForActor } from '../../../index.ts'
+import { joinMesh, openNursery, waitForActor } from '../../../index.ts'
+import { machineId } from '../../../admin.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { priceAt, shop } from './fixtures/shop.ts'

@@ -1,18 +1,6 @@
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
-import {
-  broadcast,
-  currentActor,
-  type GrantOptions,
-  type IssuedGrant,
-  issueGrant,
-  Lagged,
-  listGrants,
-  type Portal,
-  revokeGrant,
-  service,
-  topic,
-  waitForActor,
-} from '../../../index.ts'
+import { broadcast, currentActor, Lagged, type Portal, service, topic, waitForActor } from '../../../index.ts'
+import { type GrantOptions, type IssuedGrant, issueGrant, listGrants, revokeGrant } from '../../../admin.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { MAX_TOPIC_REFUSALS } from '../../../patterns/topic/refusals.ts'

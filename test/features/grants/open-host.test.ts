@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { describeTree, observeMesh, readVitals, showTree, waitForActor } from '../../../index.ts'
+import { observeMesh, waitForActor } from '../../../index.ts'
+import { describeTree, readVitals, showTree } from '../../../observe.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { holdNursery } from '../../support/hold-nursery.ts'

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { findActors, issueGrant, revokeGrant, waitForActor } from '../../../index.ts'
+import { findActors, waitForActor } from '../../../index.ts'
+import { issueGrant, revokeGrant } from '../../../admin.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'

@@ -1,6 +1,6 @@
 // Written entries, because these cases take minutes on real hosts.
 import { afterEach, expect, test, vi } from 'vitest'
-import { explainActor } from '../../../index.ts'
+import { explainActor } from '../../../observe.ts'
 import type { HistoryFact } from '../../../node/history/history-entry.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { openStore, readAll, STUDIO } from './support.ts'

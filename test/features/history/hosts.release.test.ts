@@ -1,15 +1,9 @@
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import {
-  acceptInvitation,
-  currentActor,
-  explainActor,
-  groupMembers,
-  joinMesh,
-  openNursery,
-  verifyHistory,
-} from '../../../index.ts'
+import { currentActor, groupMembers, joinMesh, openNursery } from '../../../index.ts'
+import { acceptInvitation } from '../../../admin.ts'
+import { explainActor, verifyHistory } from '../../../observe.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'

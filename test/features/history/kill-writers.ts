@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import { verifyHistory } from '../../../index.ts'
+import { verifyHistory } from '../../../observe.ts'
 import { startProgram } from '../../support/program.ts'
 import { openStore, readAll, STUDIO } from './support.ts'
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { type HistoryEntry, type HistoryGap, type HistoryOptions, readHistory } from '../../../index.ts'
+import { type HistoryEntry, type HistoryGap, type HistoryOptions, readHistory } from '../../../observe.ts'
 import { HistoryWriter } from '../../../node/history/history-writer.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { historyDirectory, openLogKey } from '../../../features/history/store/history-files.ts'

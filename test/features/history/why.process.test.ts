@@ -1,14 +1,6 @@
 import { expect, test } from 'vitest'
-import {
-  explainActor,
-  joinMesh,
-  type Nursery,
-  type NurseryOptions,
-  observeMesh,
-  openNursery,
-  run,
-  verifyHistory,
-} from '../../../index.ts'
+import { joinMesh, type Nursery, type NurseryOptions, observeMesh, openNursery, run } from '../../../index.ts'
+import { explainActor, verifyHistory } from '../../../observe.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

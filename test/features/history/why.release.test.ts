@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { explainActor } from '../../../index.ts'
+import { explainActor } from '../../../observe.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { startProgram } from '../../support/program.ts'
 import { QUIET } from '../../support/quiet.ts'

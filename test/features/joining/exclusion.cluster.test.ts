@@ -1,18 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
-import {
-  acceptInvitation,
-  bannedMembers,
-  banMember,
-  currentActor,
-  discovery,
-  type DiscoveryEvent,
-  findActor,
-  invite,
-  observeMesh,
-  rotateSecret,
-  unbanMember,
-  waitForActor,
-} from '../../../index.ts'
+import { currentActor, findActor, invite, observeMesh, waitForActor } from '../../../index.ts'
+import { acceptInvitation, bannedMembers, banMember, rotateSecret, unbanMember } from '../../../admin.ts'
+import { discovery, type DiscoveryEvent } from '../../../observe.ts'
 import { rest } from '../../hosts/fixtures/member-program.ts'
 import { startMember } from '../../hosts/support/member.ts'
 import { eventually } from '../../support/eventually.ts'

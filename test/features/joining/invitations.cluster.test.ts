@@ -6,19 +6,8 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { saveMembership } from '../../../discovery/admission/membership.ts'
 import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
-import {
-  acceptInvitation,
-  currentActor,
-  failAfter,
-  findActor,
-  invite,
-  joinMesh,
-  knownMeshes,
-  leaveMesh,
-  openNursery,
-  run,
-  waitForActor,
-} from '../../../index.ts'
+import { currentActor, failAfter, findActor, invite, joinMesh, openNursery, run, waitForActor } from '../../../index.ts'
+import { acceptInvitation, knownMeshes, leaveMesh } from '../../../admin.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'

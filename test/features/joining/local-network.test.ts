@@ -1,6 +1,7 @@
 import { Socket } from 'node:net'
 import { expect, test, vi } from 'vitest'
-import { acceptInvitation, invite, joinMesh } from '../../../index.ts'
+import { invite, joinMesh } from '../../../index.ts'
+import { acceptInvitation } from '../../../admin.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { makeRuntimeDir, useRuntimeDir } from '../../support/runtime-dir.ts'

@@ -1,15 +1,8 @@
 import { mkdirSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import {
-  acceptInvitation,
-  banMember,
-  currentActor,
-  invite,
-  observeMesh,
-  rotateSecret,
-  waitForActor,
-} from '../../../index.ts'
+import { currentActor, invite, observeMesh, waitForActor } from '../../../index.ts'
+import { acceptInvitation, banMember, rotateSecret } from '../../../admin.ts'
 import { MAX_ANCESTORS } from '../../../discovery/admission/rotation.ts'
 import { startNetwork } from '../../../node/network/network.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'

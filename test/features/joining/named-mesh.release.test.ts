@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { ActorDied, findActor, findActors, joinMesh, type MeshEvent, observeMesh } from '../../../index.ts'
+import { ActorDied, findActor, findActors, joinMesh, observeMesh } from '../../../index.ts'
+import type { MeshEvent } from '../../../observe.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'

@@ -1,5 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { acceptInvitation, invite, joinMesh, observeMesh, waitForActor } from '../../../index.ts'
+import { invite, joinMesh, observeMesh, waitForActor } from '../../../index.ts'
+import { acceptInvitation } from '../../../admin.ts'
 import { startGreenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

@@ -1,6 +1,7 @@
 import { pack } from 'msgpackr'
 import { expect, test } from 'vitest'
-import { expose, readVitals, sleep } from '../../../index.ts'
+import { expose, sleep } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { MAX_BRIEF_STREAMS } from '../../../nursery/events/actor-vitals.ts'
 import { Stats } from '../../../rpc/stats/stats.ts'
 import { openTestMesh } from '../../../testing/index.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { MAX_KEPT_NEWS } from '../../../discovery/lookup/events.ts'
-import type { DiscoveryEvent, MemberSnapshot } from '../../../index.ts'
+import type { DiscoveryEvent, MemberSnapshot } from '../../../observe.ts'
 import { EventCursor, type GateView } from '../../../features/observer/event-cursor.ts'
 
 /** The second gate's clock is an hour ahead of the follower's. */

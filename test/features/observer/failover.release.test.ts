@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { issueGrant, machineId, observeMesh, revokeGrant } from '../../../index.ts'
+import { observeMesh } from '../../../index.ts'
+import { issueGrant, machineId, revokeGrant } from '../../../admin.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

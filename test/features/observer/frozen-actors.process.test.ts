@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { joinMesh, type MeshObserver, observeMesh } from '../../../index.ts'
+import { joinMesh, observeMesh } from '../../../index.ts'
+import type { MeshObserver } from '../../../observe.ts'
 import { runChaos } from '../../../testing/index.ts'
 import { greenroom, greenroomProcess } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

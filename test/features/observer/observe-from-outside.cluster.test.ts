@@ -1,17 +1,16 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { joinMesh, observeMesh } from '../../../index.ts'
 import {
   type ActorVitals,
   discovery,
   describeTree,
-  joinMesh,
   type LogLine,
   type MemberSnapshot,
   type MeshEvent,
   type MeshObserver,
-  observeMesh,
   readVitals,
   setLogLevel,
-} from '../../../index.ts'
+} from '../../../observe.ts'
 import { eventually } from '../../support/eventually.ts'
 import { deadline } from '../../support/headroom.ts'
 import { type Program, startProgram } from '../../support/program.ts'

@@ -1,13 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import {
-  knownMeshes,
-  type MemberSnapshot,
-  type MeshObserver,
-  observeMesh,
-  type Portal,
-  RemoteActorError,
-  waitForActor,
-} from '../../../index.ts'
+import { observeMesh, type Portal, RemoteActorError, waitForActor } from '../../../index.ts'
+import { knownMeshes } from '../../../admin.ts'
+import type { MemberSnapshot, MeshObserver } from '../../../observe.ts'
 import { MAX_OBSERVERS } from '../../../nursery/events/observation.ts'
 import { MAX_BUILTIN_CALLS } from '../../../rpc/functions/builtins.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'

@@ -1,17 +1,14 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { GreenroomError, InvalidArgument, observeMesh, openNursery } from '../../../index.ts'
 import {
   type ActorEvent,
   describeTree,
-  GreenroomError,
-  InvalidArgument,
   type LogLine,
   type MemberSnapshot,
   type MeshEvent,
   type MeshObserver,
-  observeMesh,
-  openNursery,
   setLogLevel,
-} from '../../../index.ts'
+} from '../../../observe.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { redirectLogs, setLogLevel as setOwnLevel } from '../../../node/actor/log.ts'
 import { eventually } from '../../support/eventually.ts'

@@ -1,17 +1,7 @@
 import { expect, test, vi } from 'vitest'
-import {
-  banMember,
-  cancelScope,
-  discovery,
-  invite,
-  issueGrant,
-  machineId,
-  type MeshObserver,
-  observeMesh,
-  revokeGrant,
-  rotateSecret,
-  unbanMember,
-} from '../../../index.ts'
+import { cancelScope, invite, observeMesh } from '../../../index.ts'
+import { banMember, issueGrant, machineId, revokeGrant, rotateSecret, unbanMember } from '../../../admin.ts'
+import { discovery, type MeshObserver } from '../../../observe.ts'
 import { delayInput } from '../../../node/network/libp2p-internals/transport-input.ts'
 import { machineOf } from '../../../node/scopes/cancel-scope.ts'
 import { injectorOf } from '../../../features/chaos/feature.ts'

@@ -5,12 +5,11 @@ import {
   entity,
   groupMembers,
   invite,
-  issueGrant,
   NotGranted,
-  revokeGrant,
   type Self,
   waitForActor,
 } from '../../../index.ts'
+import { issueGrant, revokeGrant } from '../../../admin.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { CALL_BY_ID } from '../../../rpc/caller/portal.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'

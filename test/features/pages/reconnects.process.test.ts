@@ -1,6 +1,7 @@
 // A page outlives every passing failure.
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { endSessions, StoreFailed } from '../../../index.ts'
+import { endSessions } from '../../../index.ts'
+import { StoreFailed } from '../../../store.ts'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { joinMesh } from '../../../web/index.ts'
 import { links, SWITCHED } from '../../durable/fixtures/switched-store.ts'

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { readVitals } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 
 test('an actor reports its memory also where Node cannot read /proc', async () => {

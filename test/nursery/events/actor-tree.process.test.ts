@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { describeTree, joinMesh, openNursery } from '../../../index.ts'
+import { joinMesh, openNursery } from '../../../index.ts'
+import { describeTree } from '../../../observe.ts'
 import { MAX_DESCRIPTIONS } from '../../../nursery/process/actor-process.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { describeTree, joinMesh, openNursery, waitForActor } from '../../../index.ts'
+import { joinMesh, openNursery, waitForActor } from '../../../index.ts'
+import { describeTree } from '../../../observe.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { direct } from '../fixtures/described.ts'
 import { modules, childOf, treeIn, hasPrompter, deafen } from './support/trees.ts'

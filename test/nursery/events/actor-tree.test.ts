@@ -1,14 +1,6 @@
 import { expect, test } from 'vitest'
-import {
-  type ActorTree,
-  describeTree,
-  InvalidArgument,
-  joinMesh,
-  openNursery,
-  showTree,
-  sleep,
-  waitForActor,
-} from '../../../index.ts'
+import { InvalidArgument, joinMesh, openNursery, sleep, waitForActor } from '../../../index.ts'
+import { type ActorTree, describeTree, showTree } from '../../../observe.ts'
 import { MAX_TREE_CHILDREN, MAX_TREE_ENTRIES, MAX_TREE_TEXT } from '../../../nursery/events/actor-tree.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { describeActor } from '../../../nursery/inspect/describe-tree.ts'

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { discovery, type DiscoveryEvent, failAfter, findActors, getArbiter, joinMesh, sleep } from '../../../index.ts'
+import { failAfter, findActors, getArbiter, joinMesh, sleep } from '../../../index.ts'
+import { discovery, type DiscoveryEvent } from '../../../observe.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { claim, discovery, type DiscoveryEvent, failAfter, InvalidArgument, joinMesh } from '../../../index.ts'
+import { claim, failAfter, InvalidArgument, joinMesh } from '../../../index.ts'
+import { discovery, type DiscoveryEvent } from '../../../observe.ts'
 import { MAX_SNAPSHOT_ENTRIES, SNAPSHOT_MEMBERS } from '../../../discovery/shell/snapshot.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'

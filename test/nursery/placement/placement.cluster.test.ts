@@ -3,7 +3,6 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import {
   ActorDied,
-  describeTree,
   failAfter,
   findActor,
   groupMembers,
@@ -14,6 +13,7 @@ import {
   type Portal,
   sleep,
 } from '../../../index.ts'
+import { describeTree } from '../../../observe.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { eventually } from '../../support/eventually.ts'

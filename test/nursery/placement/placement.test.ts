@@ -5,15 +5,14 @@ import { profiles } from '../../../discovery/records/profile.ts'
 import {
   ActorDied,
   BootFailed,
-  describeTree,
   findActors,
-  type MeshEvent,
   type Nursery,
   observeMesh,
   openNursery,
   RemoteActorError,
   sleep,
 } from '../../../index.ts'
+import { describeTree, type MeshEvent } from '../../../observe.ts'
 import { lostEndMs, placementTimes } from '../../../nursery/placement/placement-times.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { cutOff, fakeClock, openTestMesh } from '../../../testing/index.ts'

@@ -1,14 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import {
-  invite,
-  joinMesh,
-  observeMesh,
-  openNursery,
-  type Portal,
-  readHistory,
-  readVitals,
-  waitForActor,
-} from '../../../index.ts'
+import { invite, joinMesh, observeMesh, openNursery, type Portal, waitForActor } from '../../../index.ts'
+import { readHistory, readVitals } from '../../../observe.ts'
 import { startNetwork } from '../../../node/network/network.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { groupMembers, joinMesh, openNursery, readHistory, readVitals } from '../../../index.ts'
+import { groupMembers, joinMesh, openNursery } from '../../../index.ts'
+import { readHistory, readVitals } from '../../../observe.ts'
 import { HOST_WAIT_MS } from '../../../nursery/supervision/restart-policy.ts'
 import { fakeClock, openTestMesh } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'

@@ -1,14 +1,6 @@
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
-import {
-  groupMembers,
-  moveOnAfter,
-  openNursery,
-  openPool,
-  type Portal,
-  readVitals,
-  sleep,
-  waitForActor,
-} from '../../../index.ts'
+import { groupMembers, moveOnAfter, openNursery, openPool, type Portal, sleep, waitForActor } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { PLANNED_RESTART_MS } from '../../../nursery/supervision/restart-policy.ts'
 import { openTestMesh } from '../../../testing/index.ts'

@@ -9,8 +9,8 @@ import {
   InvalidArgument,
   joinMesh,
   openNursery,
-  readVitals,
 } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { setTracing } from '../../../node/scopes/tracing.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from 'vitest'
-import { discovery, openNursery, service } from '../../../index.ts'
+import { openNursery, service } from '../../../index.ts'
+import { discovery } from '../../../observe.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'

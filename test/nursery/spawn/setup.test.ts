@@ -7,7 +7,6 @@ import {
   Cancelled,
   currentActor,
   DeadlineExceeded,
-  describeTree,
   failAfter,
   findActors,
   groupMembers,
@@ -19,10 +18,10 @@ import {
   openPool,
   type Portal,
   service,
-  showTree,
   sleep,
   waitForActor,
 } from '../../../index.ts'
+import { describeTree, showTree } from '../../../observe.ts'
 import { wasRefused } from '../../../rpc/caller/refusals.ts'
 import { fakeClock, openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'

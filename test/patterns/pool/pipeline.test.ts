@@ -1,14 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
-import {
-  openPool,
-  type Pool,
-  type PoolMapOptions,
-  type PoolOptions,
-  readVitals,
-  sleep,
-  waitForActor,
-} from '../../../index.ts'
+import { openPool, type Pool, type PoolMapOptions, type PoolOptions, sleep, waitForActor } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'

@@ -9,9 +9,9 @@ import {
   openPool,
   type Pool,
   type PoolOptions,
-  readVitals,
   run,
 } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { POOL_RECALL_MS } from '../../../patterns/pool/worker-call.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

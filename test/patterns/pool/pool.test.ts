@@ -13,11 +13,11 @@ import {
   type Pool,
   type PoolOptions,
   type PoolProgress,
-  readVitals,
   RemoteActorError,
   sleep,
   TaskFailed,
 } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { fakeClock, openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'

@@ -8,10 +8,10 @@ import {
   openPool,
   type Pool,
   type PoolOptions,
-  readVitals,
   sleep,
   startPool,
 } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { groupMembers, joinMesh, openNursery, type Portal, readVitals, service, waitForActor } from '../../../index.ts'
+import { groupMembers, joinMesh, openNursery, type Portal, service, waitForActor } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { SIGNAL_GRACE_MS } from '../../../nursery/runtime/stop-deadline.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { joinMesh, openNursery, openPool, readVitals, service, waitForActor } from '../../../index.ts'
+import { joinMesh, openNursery, openPool, service, waitForActor } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'

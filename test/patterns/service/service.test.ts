@@ -1,15 +1,7 @@
 import { Readable } from 'node:stream'
 import { beforeEach, describe, expect, expectTypeOf, test } from 'vitest'
-import {
-  currentActor,
-  groupMembers,
-  moveOnAfter,
-  openNursery,
-  type PatternStats,
-  readVitals,
-  service,
-  type ServiceStream,
-} from '../../../index.ts'
+import { currentActor, groupMembers, moveOnAfter, openNursery, service, type ServiceStream } from '../../../index.ts'
+import { type PatternStats, readVitals } from '../../../observe.ts'
 import { fakeClock, openTestMesh, type TestActor, type TestActorOptions } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

@@ -1,6 +1,7 @@
 // Topics in a mesh that is large enough for roots without a connection to each other.
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { discovery, topic } from '../../../index.ts'
+import { topic } from '../../../index.ts'
+import { discovery } from '../../../observe.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { type ActorRuntime, currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { MAX_ADVERTISED_TOPICS } from '../../../patterns/topic/topic-hashes.ts'

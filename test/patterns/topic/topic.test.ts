@@ -6,11 +6,11 @@ import {
   currentActor,
   moveOnAfter,
   openNursery,
-  readVitals,
   sleep,
   topic,
   waitForActor,
 } from '../../../index.ts'
+import { readVitals } from '../../../observe.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'

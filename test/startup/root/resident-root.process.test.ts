@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { residentRootOf } from '../../../index.ts'
+import { residentRootOf } from '../../../admin.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { macosVariables } from '../../support/macos.ts'
 import { startProgram } from '../../support/program.ts'

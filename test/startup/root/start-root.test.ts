@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { expect, test, vi } from 'vitest'
-import { residentRootOf, InvalidArgument, joinMesh, type MeshOptions } from '../../../index.ts'
+import { InvalidArgument, joinMesh, type MeshOptions } from '../../../index.ts'
+import { residentRootOf } from '../../../admin.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { failAfter, joinMesh, rotateSecret, waitForActor } from '../../../index.ts'
+import { failAfter, joinMesh, waitForActor } from '../../../index.ts'
+import { rotateSecret } from '../../../admin.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { type Program, startProgram } from '../../support/program.ts'

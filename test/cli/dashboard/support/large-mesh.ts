@@ -1,6 +1,7 @@
 import { MeshView } from '../../../../cli/kit/mesh/mesh-view.ts'
 import { LOOK } from '../../../../discovery/shell/builtins.ts'
-import { type DiscoverySnapshot, type MemberSnapshot, type MeshObserver, sleep } from '../../../../index.ts'
+import { sleep } from '../../../../index.ts'
+import type { DiscoverySnapshot, MemberSnapshot, MeshObserver } from '../../../../observe.ts'
 
 /** A stand-in for a mesh that is too large to run in a test. It counts what is asked of it. */
 export class LargeMesh {

@@ -1,4 +1,4 @@
-import type { MeshEvent } from '../../../../index.ts'
+import type { MeshEvent } from '../../../../observe.ts'
 import { eventually } from '../../../support/eventually.ts'
 
 export interface Collected<T> extends AsyncDisposable {

@@ -1,4 +1,5 @@
-import { type MeshObserver, observeMesh, readVitals } from '../../../../index.ts'
+import { observeMesh } from '../../../../index.ts'
+import { type MeshObserver, readVitals } from '../../../../observe.ts'
 import { type Program, startProgram } from '../../../support/program.ts'
 import { stopRoots } from './failover.ts'
 

@@ -1,5 +1,6 @@
 import { expect, test, aroundEach } from 'vitest'
-import { describeTree, openNursery, showTree, waitForActor, type StartMethod } from '../../../../index.ts'
+import { openNursery, waitForActor, type StartMethod } from '../../../../index.ts'
+import { describeTree, showTree } from '../../../../observe.ts'
 import { deadline } from '../../../support/headroom.ts'
 import { awaitGretchen, direct, sing } from '../../fixtures/described.ts'
 import { modules, childOf, treeIn, hasPrompter, deafen } from './trees.ts'

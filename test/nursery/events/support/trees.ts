@@ -1,4 +1,5 @@
-import { type ActorTree, type ChildTree, describeTree, failAfter, type Portal } from '../../../../index.ts'
+import { failAfter, type Portal } from '../../../../index.ts'
+import { type ActorTree, type ChildTree, describeTree } from '../../../../observe.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { described, goDeaf, pid } from '../../fixtures/described.ts'
 
