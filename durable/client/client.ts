@@ -36,7 +36,7 @@ import type { KindReplicas } from '../routing/kind-replicas.ts'
 import { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { pack, pathOf } from '../store/format.ts'
 import { StoreFailed } from '../store/store.ts'
-import { newId, Turn } from '../transaction/turn.ts'
+import { newId, Invocation } from '../transaction/invocation.ts'
 import { trackSelfWait } from '../workflow/self-waits.ts'
 import { Attempts, refusalKeyOf } from './attempts.ts'
 import { routed } from './choose-view.ts'
@@ -59,7 +59,7 @@ interface CallRequest {
   readonly name: string
   readonly args: readonly unknown[]
   /** The function or step that makes the call. */
-  readonly parent?: Turn | undefined
+  readonly parent?: Invocation | undefined
   /** The call's idempotency id. */
   readonly id?: string | undefined
   readonly step?: CallingStep | undefined
@@ -113,7 +113,7 @@ export class EntityClient {
   }
 
   run(target: Target, name: string, args: readonly unknown[], options: Options): Promise<unknown> {
-    const parent = Turn.current()
+    const parent = Invocation.current()
     const id = options.id ?? (options.fresh === true ? undefined : parent?.idOf(target.path, name, args))
     const requests = parent?.of.step
     const step = id === undefined ? undefined : requests?.countCall(target.path, name, id)
@@ -126,14 +126,14 @@ export class EntityClient {
 
   read(kind: string, key: string, options: Options): Promise<unknown> {
     this.testHooks?.onRead(kind, key)
-    const requests = Turn.current()?.of.step
+    const requests = Invocation.current()?.of.step
     const read = (): Promise<unknown> => this.#readAnyRelease(kind, key, options)
     return requests === undefined ? read() : requests.retryThroughOutage(read, mayWait(options))
   }
 
   /** Counts as a nested call of the running function, if any, until the returned function is called. */
   beginWait(path: string): () => void {
-    const waits = Turn.current()?.waits
+    const waits = Invocation.current()?.waits
     waits?.push(path)
     return () => waits?.splice(waits.indexOf(path), 1)
   }
@@ -414,7 +414,7 @@ function asSentBefore([token, after, closes]: CallOrder): CallOrder {
 }
 
 /** Lets the calling function warn that its earlier attempt has made this call already, or a different call in its place. */
-function reportToParent(parent: Turn | undefined, functionId: string, isEarlier: boolean | undefined): void {
+function reportToParent(parent: Invocation | undefined, functionId: string, isEarlier: boolean | undefined): void {
   if (isEarlier === true) parent?.skipped.push(functionId)
   if (isEarlier === false) parent?.of.step?.warnOfOtherCall(functionId)
 }

@@ -9,7 +9,7 @@ import { decode } from '../../rpc/codec/codec.ts'
 import type { Kind } from '../kind/kind.ts'
 import { type BatchedStart, ENTITY_CALL_MS, isAnswer, mayHaveCommitted, type Reply } from '../kind/protocol.ts'
 import type { StartMode } from '../kind/run-requests.ts'
-import { newId, Turn } from '../transaction/turn.ts'
+import { newId, Invocation } from '../transaction/invocation.ts'
 import { Attempts } from './attempts.ts'
 import { checkStarts } from './check-starts.ts'
 import type { EntityClient } from './client.ts'
@@ -60,7 +60,7 @@ class Batch {
   /** The receipts must outlast the batch, and then a single call. */
   readonly #expires = Math.ceil(wallTime() + 2 * ENTITY_CALL_MS + 1)
   /** Starts inside a step or an entity's function are not batched. They need ids, so that a repeat gets the same results. */
-  readonly #isNested = Turn.current() !== undefined
+  readonly #isNested = Invocation.current() !== undefined
 
   constructor(client: EntityClient, kind: Kind, mode: StartMode | undefined) {
     const { limits } = kind.workflow!

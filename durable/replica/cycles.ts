@@ -28,7 +28,7 @@ import { ask } from '../../rpc/functions/define-builtin.ts'
 import { type CycleProbe, ENTITY_PROBE, ENTITY_WAITS } from '../kind/builtins.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { splitPath } from '../store/format.ts'
-import { callCycle, type TurnCall } from '../transaction/turn.ts'
+import { callCycle, type InvokedCall } from '../transaction/invocation.ts'
 
 /** A call waits this long before its first probe, and before the probe that confirms a cycle. */
 const PROBE_AFTER_MS = 100
@@ -46,7 +46,7 @@ const PATH = v.text(1, MAX_PROBED_PATH)
 const PROBE: v.Shape<CycleProbe> = v.object({ id: v.text(1, 64), from: PATH, to: PATH, hops: v.count })
 
 /** Throws `CALL_CYCLE` once the entity that a nested call waits for turns out to wait for that call's chain. */
-export async function findCycle(directory: ReplicaDirectory, { path, chain }: TurnCall): Promise<never> {
+export async function findCycle(directory: ReplicaDirectory, { path, chain }: InvokedCall): Promise<never> {
   const probes = probesOf(directory)
   const caller = chain.at(-1)!
   const scopes = [currentScope()]

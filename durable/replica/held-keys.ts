@@ -11,7 +11,7 @@ const HELD_KEY_MS = 1_000
 export function heldKeys(active: readonly Activation[]): EntityStats['heldKeys'] {
   const time = now()
   return active
-    .flatMap(({ turn }) => turn ?? [])
+    .flatMap(({ invocation }) => invocation ?? [])
     .filter(({ since }) => time - since >= HELD_KEY_MS)
     .toSorted((a, b) => a.since - b.since)
     .slice(0, MAX_SHOWN_KEYS)

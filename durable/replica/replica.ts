@@ -376,7 +376,7 @@ export class Replica {
   }
 
   waitsOf(path: string): string[] {
-    return [...new Set(this.#calls.active.get(path)?.turn?.waits)]
+    return [...new Set(this.#calls.active.get(path)?.invocation?.waits)]
   }
 
   async vitals(): Promise<{ entities: EntityStats[] }> {

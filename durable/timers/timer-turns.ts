@@ -44,7 +44,7 @@ export class TimerTurns {
 
   /** Whether a call's function holds the key now. */
   isBusy({ timer }: Work): boolean {
-    return this.#context.calls.active.get(timer.path)?.turn !== undefined
+    return this.#context.calls.active.get(timer.path)?.invocation !== undefined
   }
 
   /** Waits for the calls that hold the key or wait for it. */

@@ -12,7 +12,7 @@ import type { Store, StoredReceipt, StoredTimer, StoreRequest, StoreResult, Stor
 import { StoreFailed } from '../store/store.ts'
 import type { Row } from './cache.ts'
 import type { Changes } from './transaction.ts'
-import type { Turn } from './turn.ts'
+import type { Invocation } from './invocation.ts'
 
 /** Keys in one load or commit. @limit Internal */
 const MAX_BATCH_KEYS = 256
@@ -35,7 +35,7 @@ export class Activation {
   pending: PendingWrite | undefined
   /** Settles when all changes so far are durable or refused. */
   settled: Promise<Refusal | undefined> | undefined
-  turn: Turn | undefined
+  invocation: Invocation | undefined
   /** The calls and commits that use this activation. At 0, its row moves to the idle cache. */
   refCount = 0
 

@@ -8,7 +8,7 @@ import { signalSchemas } from '../kind/workflow-definition.ts'
 import { pathOf, storedText } from '../store/format.ts'
 import type { StoredReceipt, TimerEntry } from '../store/store.ts'
 import { StepRecords } from './step-records.ts'
-import type { TurnCall } from './turn.ts'
+import type { InvokedCall } from './invocation.ts'
 
 /** A receipt whose call has no result yet. */
 export type Receipt = Omit<StoredReceipt, 'result'>
@@ -22,7 +22,7 @@ export interface Order {
 }
 
 /** One attempt of a call, or a timer that is due. */
-export interface Call extends TurnCall {
+export interface Call extends InvokedCall {
   readonly kind: Kind
   readonly key: string
   readonly args: readonly unknown[]

@@ -12,7 +12,7 @@ import type { Row } from './cache.ts'
 import type { Call } from './call.ts'
 import { storesResult } from './receipts.ts'
 import { type Changes, checkSize, Transaction, type TransactionContext } from './transaction.ts'
-import { Turn } from './turn.ts'
+import { Invocation } from './invocation.ts'
 
 /**
  * How long a function that ignores its cancel keeps its key, in a timer and in a call. The function is then abandoned.
@@ -37,7 +37,7 @@ export class FunctionRun {
   result: Uint8Array | undefined
   readonly #activation: Activation
   readonly #scope: CancelScope
-  readonly #turn: Turn
+  readonly #invocation: Invocation
   #self: Transaction | undefined
 
   /** Opens the function's scope, which {@link end} closes. */
@@ -46,23 +46,23 @@ export class FunctionRun {
     this.row = activation.row!
     this.#activation = activation
     this.#scope = scope
-    this.#turn = new Turn(scope, call, activation.settled?.then(requireDurable))
-    activation.turn = this.#turn
+    this.#invocation = new Invocation(scope, call, activation.settled?.then(requireDurable))
+    activation.invocation = this.#invocation
     // The function may never await this promise. The refusal also reaches this call through its own commit.
-    this.#turn.isDurable?.catch(() => {})
+    this.#invocation.isDurable?.catch(() => {})
   }
 
   get isPastDeadline(): boolean {
-    return now() >= this.#turn.deadline
+    return now() >= this.#invocation.deadline
   }
 
   /** Calls the function. Returns its value, which may be a promise. */
   start(context: TransactionContext): unknown {
     const { kind, name, args } = this.call
-    const self = new Transaction(this.call, this.row, this.#turn, context)
+    const self = new Transaction(this.call, this.row, this.#invocation, context)
     this.#self = self
     // Each function gets its own async context, because one loop runs a key's sends for many different requests.
-    return inContextCopy(() => this.#turn.run(kind.functions.get(name)!, self, ...args))
+    return inContextCopy(() => this.#invocation.run(kind.functions.get(name)!, self, ...args))
   }
 
   /** Waits for an async function. If the function ignores a cancel, the wait ends after a grace period, to free the key. */
@@ -90,9 +90,9 @@ export class FunctionRun {
   /** Records the value and the changes. Throws instead after a cancel, or if they cannot be stored. */
   succeed(value: unknown): void {
     const { call } = this
-    const turn = this.#turn
-    turn.throwIfCancelled()
-    if (turn.waits.length > 0) throw unawaitedCall(call, turn.waits[0]!)
+    const invocation = this.#invocation
+    invocation.throwIfCancelled()
+    if (invocation.waits.length > 0) throw unawaitedCall(call, invocation.waits[0]!)
     const changes = this.#self!.finish()
     if (storesResult(call, changes !== undefined)) this.result = encodeResult(call, value)
     this.changes = changes
@@ -112,12 +112,12 @@ export class FunctionRun {
 
   /** Closes the function's `self`, and cancels the nested calls that it has left running. */
   end(): void {
-    const turn = this.#turn
-    turn.hasEnded = true
-    if (turn.waits.length > 0) turn.cancel(`${this.call.name} has ended`)
-    turn.end()
-    this.#activation.turn = undefined
-    if (turn.skipped.length > 0 && this.call.timer !== undefined) warnOfSkipped(this.call, turn.skipped)
+    const invocation = this.#invocation
+    invocation.hasEnded = true
+    if (invocation.waits.length > 0) invocation.cancel(`${this.call.name} has ended`)
+    invocation.end()
+    this.#activation.invocation = undefined
+    if (invocation.skipped.length > 0 && this.call.timer !== undefined) warnOfSkipped(this.call, invocation.skipped)
   }
 
   #abandonMs(): number {

@@ -9,7 +9,7 @@ import { ERASED_RESULT, fromBytes, MAX_STATE_BYTES, pathOf, TIMER_PREFIX, toByte
 import type { StoredTimer, StoreRequest, StoreResult } from '../store/store.ts'
 import { packCall, unpackCall } from '../store/stored-call.ts'
 import { withStatus } from '../store/timer-status.ts'
-import { newId, type TurnCall } from './turn.ts'
+import { newId, type InvokedCall } from './invocation.ts'
 
 /** What a record takes beside its result. An import accepts no larger body than a state. */
 const RECORD_MARGIN_BYTES = 16
@@ -24,7 +24,7 @@ export class StepRecords {
   #hasRun = false
 
   /** The names follow from the call, so a caller reaches only records that it could have made. @throws InvalidArgument */
-  constructor(step: CallingStep, { path, name, callId }: Pick<TurnCall, 'path' | 'name' | 'callId'>) {
+  constructor(step: CallingStep, { path, name, callId }: Pick<InvokedCall, 'path' | 'name' | 'callId'>) {
     const [workflow, key, runId, stepId, place] = step
     this.names = [recordName(stepId, path, name, callId), recordName(stepId, path, name, place)]
     this.#runPath = pathOf(workflow, key)

@@ -37,7 +37,7 @@ import type { Row } from './cache.ts'
 import type { Call } from './call.ts'
 import { dueTime } from './due-time.ts'
 import { SentStarts } from './sent-starts.ts'
-import { newId, type Turn } from './turn.ts'
+import { newId, type Invocation } from './invocation.ts'
 
 /** Timers and sends that one call sets. @limit Entities */
 const MAX_CALL_TIMERS = 10_000
@@ -91,7 +91,7 @@ export class Transaction implements Self<unknown> {
   state: unknown
   readonly #fired: TimerEntry | undefined
   readonly #kind: Kind
-  readonly #turn: Turn
+  readonly #invocation: Invocation
   readonly #row: Row
   readonly #startOrder: StartOrder | undefined
   readonly #context: TransactionContext
@@ -107,15 +107,20 @@ export class Transaction implements Self<unknown> {
   #count = 0
   #bytes = 0
 
-  constructor({ kind, key, user, timer, startOrder }: Call, row: Row, turn: Turn, context: TransactionContext) {
+  constructor(
+    { kind, key, user, timer, startOrder }: Call,
+    row: Row,
+    invocation: Invocation,
+    context: TransactionContext,
+  ) {
     this.key = key
     this.user = user
-    this.callId = turn.of.callId
+    this.callId = invocation.of.callId
     this.attempt = (timer?.attempts ?? 0) + 1
     this.lastError = (timer && readTimer(timer).lastError) || undefined
     this.#fired = timer
     this.#kind = kind
-    this.#turn = turn
+    this.#invocation = invocation
     this.#row = row
     this.#startOrder = startOrder
     this.#context = context
@@ -167,8 +172,8 @@ export class Transaction implements Self<unknown> {
   }
 
   setTimer(name: string, when: number | Date, fn: unknown, ...args: unknown[]): void {
-    const due = dueTime(when, this.now, this.#kind, this.#turn.of.name)
-    const timer = this.#schedule(this.#turn.of.path, timerName(name), due, callOf(this.#kind, fn, args))
+    const due = dueTime(when, this.now, this.#kind, this.#invocation.of.name)
+    const timer = this.#schedule(this.#invocation.of.path, timerName(name), due, callOf(this.#kind, fn, args))
     this.#timers ??= new Map()
     this.#timers.set(timer.name, timer)
   }
@@ -213,7 +218,7 @@ export class Transaction implements Self<unknown> {
 
   /** Stores a request to this row's run, as an application's transaction does. */
   addRequest(number: string, items: readonly unknown[]): void {
-    const page = this.#schedule(this.#turn.of.path, REQUEST_NAME + number, 0, {
+    const page = this.#schedule(this.#invocation.of.path, REQUEST_NAME + number, 0, {
       name: '$page',
       args: items,
       version: 0,
@@ -254,7 +259,7 @@ export class Transaction implements Self<unknown> {
     const isSame = state === this.#before
     if (isSame && !this.#isDeleted && this.#timers === undefined && this.#sends === undefined && fired === undefined)
       return undefined
-    const { path, chain } = this.#turn.of
+    const { path, chain } = this.#invocation.of
     // The error of a nested call may reach a user, who must not learn which keys a function calls.
     checkSize(
       state,
@@ -282,13 +287,13 @@ export class Transaction implements Self<unknown> {
   }
 
   #openStarts(): SentStarts {
-    const starts = new SentStarts(this.#context, this.#turn.of.path, this.#row)
+    const starts = new SentStarts(this.#context, this.#invocation.of.path, this.#row)
     this.afterCommit(() => starts.onCommitted())
     return starts
   }
 
   #setPage(name: string, items: readonly unknown[]): void {
-    const page = this.#schedule(this.#turn.of.path, name, 0, { name: '$page', args: items, version: 0 })
+    const page = this.#schedule(this.#invocation.of.path, name, 0, { name: '$page', args: items, version: 0 })
     this.#timers ??= new Map()
     this.#timers.set(name, withStatus(page, { type: 'page', lastError: '' }))
   }
@@ -318,7 +323,7 @@ export class Transaction implements Self<unknown> {
 
   /** Stores which runs a scheduled call has started, if its schedule waits for them. */
   #recordStartedRuns(): void {
-    const { name } = this.#turn.of
+    const { name } = this.#invocation.of
     const isAwaited = this.#kind.schedules.some((one) => one.name === name && one.overlap === 'skipWhileOpen')
     if (isAwaited && this.scheduledAt !== undefined) this.#setPage(startedRunsName(name), this.#startedRuns ?? [])
   }
@@ -326,9 +331,9 @@ export class Transaction implements Self<unknown> {
   async #findTimer(name: string): Promise<TimerEntry | undefined> {
     if (this.#timers?.has(name) === true) return this.#timers.get(name)
     if (!this.#hasRow || name === this.#fired?.name) return undefined
-    const turn = this.#turn
-    if (turn.isDurable !== undefined) await untilCancelled(turn, turn.isDurable)
-    return await untilCancelled(turn, this.#context.loadTimer({ path: turn.of.path, name }))
+    const invocation = this.#invocation
+    if (invocation.isDurable !== undefined) await untilCancelled(invocation, invocation.isDurable)
+    return await untilCancelled(invocation, this.#context.loadTimer({ path: invocation.of.path, name }))
   }
 
   #schedule(path: string, name: string | undefined, due: number, call: StoredCall): StoredTimer {
@@ -346,9 +351,9 @@ export class Transaction implements Self<unknown> {
   }
 
   #checkOpen(): void {
-    if (this.#turn.hasEnded)
+    if (this.#invocation.hasEnded)
       throw new InvalidArgument(
-        `${this.#turn.of.name} has returned, so its 'self' is closed: await the work that uses it`,
+        `${this.#invocation.of.name} has returned, so its 'self' is closed: await the work that uses it`,
       )
   }
 }

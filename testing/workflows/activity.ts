@@ -1,7 +1,7 @@
 // Tells whether a play only waits for time to pass. Node cannot say what a function awaits. So the scenario and each step
 // count as working, unless they are in a wait that greenroom knows of: a `sleep`, a `result()`, a watch or a poll.
 import type { EntityClient } from '../../durable/client/client.ts'
-import { Turn } from '../../durable/transaction/turn.ts'
+import { Invocation } from '../../durable/transaction/invocation.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { namedWaits } from '../../node/scopes/waits.ts'
 import { isWaitingForIo } from '../fake-clock.ts'
@@ -29,7 +29,7 @@ export class Activity implements Disposable {
   /** The watches that wait for a further state. */
   readonly #watches = new Set<{ readonly scope: CancelScope }>()
   readonly #work = new RealWork(
-    () => this.#isInScenario() || Turn.current() !== undefined,
+    () => this.#isInScenario() || Invocation.current() !== undefined,
     () => this.#onPause(),
   )
   #scenario: CancelScope | undefined
@@ -88,7 +88,7 @@ export class Activity implements Disposable {
     const inSteps = new Set<string>()
     for (const [scope, { path, id }] of this.#steps) {
       // The run has abandoned this step.
-      if ((scope as Turn).hasEnded) continue
+      if ((scope as Invocation).hasEnded) continue
       if (!waiting.has(scope)) return `the step ${id} of ${latest.get(path)!.name}`
       inSteps.add(path)
     }

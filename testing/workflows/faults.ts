@@ -6,7 +6,7 @@ import { driverOf } from '../../durable/workflow/format/run.ts'
 import type { StepCalls } from '../../durable/workflow/replay/step-calls.ts'
 import type { StepCode } from '../../durable/workflow/replay/step-attempt.ts'
 import type { HookedDriver } from '../../durable/workflow/driver/test-hooks.ts'
-import { Turn } from '../../durable/transaction/turn.ts'
+import { Invocation } from '../../durable/transaction/invocation.ts'
 import type { WorkflowFaultKind } from './check-options.ts'
 import type { SeenRun, SeenRuns } from './seen-runs.ts'
 
@@ -67,17 +67,17 @@ export class Faults {
     }
 
     const withFaults: StepCode['fn'] = async (step) => {
-      const turn = Turn.current()!
-      const calls = turn.of.step as StepCalls
+      const invocation = Invocation.current()!
+      const calls = invocation.of.step as StepCalls
       failIfPlanned('failure', 'a lasting failure of')
-      if (this.#reach(target, 'cancel', 'a cancel before', lateCancel)) await this.#cancel(seen, turn)
+      if (this.#reach(target, 'cancel', 'a cancel before', lateCancel)) await this.#cancel(seen, invocation)
       const value = await fn(step)
-      if (turn.cancelled) return value
+      if (invocation.cancelled) return value
       if (this.#reach(target, 'crash', 'a crash after the effect of')) await crash(seen, driver)
       // A request that is aborted may have had its effect all the same.
-      const isAbortable = turn.hasSignal || calls.records.length > 0
+      const isAbortable = invocation.hasSignal || calls.records.length > 0
       const cancel = 'a cancel after the effect of'
-      if (this.#reach(target, 'cancel', cancel)) await this.#cancel(seen, isAbortable ? turn : undefined)
+      if (this.#reach(target, 'cancel', cancel)) await this.#cancel(seen, isAbortable ? invocation : undefined)
       if (!isAbortable) this.#lateCancels.set(seen, wordsOf(cancel, id, seen))
       failIfPlanned('lost-answer', 'a lasting failure after the effect of')
       return value
@@ -112,7 +112,7 @@ export class Faults {
   }
 
   /** Cancels the topmost run, as a caller would, and lets that reach its children. @throws Cancelled if it reaches `step` */
-  async #cancel(seen: SeenRun, step?: Turn): Promise<void> {
+  async #cancel(seen: SeenRun, step?: Invocation): Promise<void> {
     const { calls, ref } = this.#runs.topOf(seen)
     await calls.call(ref, '$stop', 'cancel', { by: 'checkWorkflows', why: 'it tries a cancel here' })
     await this.#untilQuiet()

@@ -2,14 +2,14 @@
 import { createHook } from 'node:async_hooks'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { IncomingMessage } from 'node:http'
-import { Turn } from '../../durable/transaction/turn.ts'
+import { Invocation } from '../../durable/transaction/invocation.ts'
 
 const REQUEST_STARTS = ['undici:request:create', 'http.client.request.start']
 const RESPONSE_STARTS = ['undici:request:headers', 'http.client.response.finish']
 const REQUEST_ENDS = ['undici:request:trailers', 'undici:request:error', 'http.client.request.error']
 
 interface Request {
-  readonly turn: Turn | undefined
+  readonly invocation: Invocation | undefined
   /** Only a response of `node:http` has these fields. No channel reports its end. */
   response?: Partial<Pick<IncomingMessage, 'complete' | 'destroyed'>>
 }
@@ -44,7 +44,10 @@ export class RealWork implements Disposable {
     }
     const hook = createHook({ init, trackPromises: false }).enable()
     this.#stops.push(() => hook.disable())
-    this.#listen(REQUEST_STARTS, ({ request }) => isWatched() && this.#requests.set(request, { turn: Turn.current() }))
+    this.#listen(
+      REQUEST_STARTS,
+      ({ request }) => isWatched() && this.#requests.set(request, { invocation: Invocation.current() }),
+    )
     this.#listen(RESPONSE_STARTS, ({ request, response }) => {
       const watched = this.#requests.get(request)
       if (watched !== undefined) watched.response = response
@@ -60,7 +63,8 @@ export class RealWork implements Disposable {
 
   /** Whether a response is being decompressed, or is still arriving for the scenario or a running step. */
   get hasOpenBody(): boolean {
-    const isOver = ({ turn, response }: Request) => turn?.hasEnded || response?.complete || response?.destroyed
+    const isOver = ({ invocation, response }: Request) =>
+      invocation?.hasEnded || response?.complete || response?.destroyed
     return !this.#requests.values().every(isOver) || this.#zlibHandles.values().some(({ buffer }) => buffer)
   }
 

@@ -4,7 +4,7 @@
 import type { BackgroundTask } from '../../../node/async/background-task.ts'
 import { ENTITY_POLL_MS } from '../../kind/protocol.ts'
 import { storeTask } from '../../store/retry-log.ts'
-import { newId } from '../../transaction/turn.ts'
+import { newId } from '../../transaction/invocation.ts'
 import { refOf } from '../format/local-calls.ts'
 import { type PendingGrant, type SpentToken, WINDOW_KEY } from '../format/queue-state.ts'
 import type { SlotRequest } from '../format/slot-request.ts'

@@ -5,7 +5,7 @@ import { describeError } from '../../../node/errors/errors.ts'
 import { isObject } from '../../../node/errors/is-error.ts'
 import { SavedContext } from '../../../node/scopes/saved-context.ts'
 import { nameOf } from '../../kind/run-names.ts'
-import { Turn } from '../../transaction/turn.ts'
+import { Invocation } from '../../transaction/invocation.ts'
 import type { Surroundings } from './branches.ts'
 import { currentSite, placeOfError, showCallSite, showPlace } from '../format/call-site.ts'
 import { type Effects, never } from './effects.ts'
@@ -107,7 +107,7 @@ export class Sequencer {
 
   /** Runs an operation that nothing may overlap: a sleep, a receive, or a nursery's opening, `next` or join. */
   async runExclusive(operation: Operation, around: Surroundings): Promise<OperationResult> {
-    if (this.#watch.mayHaveStragglers && Turn.current() === undefined) await this.#steps.untilNoMoreSteps()
+    if (this.#watch.mayHaveStragglers && Invocation.current() === undefined) await this.#steps.untilNoMoreSteps()
     if (!this.#admits(operation, around)) return await never()
     // A failed step's own promise does not count, because the code may still await it after this operation.
     const unhandled = this.#watch.findUnhandled().find(({ isOperation }) => !isOperation)
@@ -125,7 +125,7 @@ export class Sequencer {
   /** Runs a start or cancel of children. The code may overlap these operations, because they run in the order of their calls. */
   async runInOrder(operation: Operation, around: Surroundings): Promise<OperationResult> {
     const { group, answering } = this.#steps
-    if (this.#watch.mayHaveStragglers && (group ?? answering) !== undefined && Turn.current() === undefined)
+    if (this.#watch.mayHaveStragglers && (group ?? answering) !== undefined && Invocation.current() === undefined)
       await this.#steps.untilNoMoreSteps()
     if (!this.#admits(operation, around)) return await never()
     const ended = this.#queue.then(async () => await this.#match(operation))
@@ -138,7 +138,7 @@ export class Sequencer {
 
   /** Runs the body of a shield. */
   async shield(body: () => Promise<unknown>, { scopes }: Surroundings): Promise<unknown> {
-    const mayWait = scopes.length > 0 && Turn.current() === undefined
+    const mayWait = scopes.length > 0 && Invocation.current() === undefined
     const held = mayWait ? this.#watch.outside(() => this.#steps.holdShield()) : undefined
     this.#openShields += 1
     try {
@@ -257,7 +257,7 @@ export class Sequencer {
   }
 
   #findMistake({ type }: Operation, { nurseries, scopes }: Surroundings): string | undefined {
-    const outer = this.#steps.group && Turn.current()
+    const outer = this.#steps.group && Invocation.current()
     if (outer !== undefined)
       return `is inside the step '${outer.of.name}', where flow cannot be used: move it out of that step, or use plain code there`
     const other =

@@ -17,7 +17,7 @@ import type { Heartbeat } from '../../routing/heartbeat.ts'
 import { pathOf } from '../../store/format.ts'
 import { retryDelayMs } from '../../timers/retry-delay.ts'
 import { ABANDON_AT_STOP_MS } from '../../transaction/function-run.ts'
-import { Turn } from '../../transaction/turn.ts'
+import { Invocation } from '../../transaction/invocation.ts'
 import { placeOfError, showPlace } from '../format/call-site.ts'
 import type { Emissions } from './emissions.ts'
 import { describeRetryError } from '../format/for-users.ts'
@@ -91,7 +91,7 @@ export class StepAttempt {
   /** Cancelled by the step's timeout, or when the driver ends. A function that ignores this cancel is abandoned. */
   readonly #limit: CallScope
   /** The scope of the step's function. Each step has its own, so that equal entity calls in two steps do not share a receipt. */
-  readonly #turn: Turn
+  readonly #invocation: Invocation
   #cancel: Cancelled | undefined
   #isAborted = false
   #emitted = 0
@@ -117,7 +117,7 @@ export class StepAttempt {
     )
     // A step locks no key, so it gets a path that no call can name.
     const path = `${workflow}/\x01step`
-    this.#turn = new Turn(
+    this.#invocation = new Invocation(
       this.#limit,
       { path, name: code.name, callId: this.#id, rerunsUntil: now() + IDEMPOTENT_MS, chain: [], step: this.calls },
       undefined,
@@ -131,7 +131,7 @@ export class StepAttempt {
   /** Passes on the cancel of the run or a nursery. */
   cancel(reason: Cancelled): void {
     this.#cancel ??= reason
-    this.#turn.cancel(reason)
+    this.#invocation.cancel(reason)
   }
 
   /** Ends the attempt without counting a failure, because the run cannot go on. */
@@ -161,7 +161,7 @@ export class StepAttempt {
   }
 
   async #call(): Promise<Outcome> {
-    const turn = this.#turn
+    const invocation = this.#invocation
     const abandoned = Promise.withResolvers<never>()
     let timer: ReturnType<typeof startTimer> | undefined
     this.#limit.onCancel((reason) => {
@@ -170,7 +170,7 @@ export class StepAttempt {
     try {
       const { fn } = this.#code
       // A lazy thenable, such as a query, then begins in the step's scope too.
-      const returned = inContextCopy(() => turn.run(() => Promise.resolve(fn(this.#step()))))
+      const returned = inContextCopy(() => invocation.run(() => Promise.resolve(fn(this.#step()))))
       const value = await Promise.race([returned, abandoned.promise])
       if (this.#once !== undefined) await this.#once.checkUse()
       return { value }
@@ -178,11 +178,11 @@ export class StepAttempt {
       return { error: this.#limit.explain(error) }
     } finally {
       stopTimer(timer)
-      turn.hasEnded = true
+      invocation.hasEnded = true
       if (this.#emitted > 0) this.#context.emissions.endAttempt()
       // Nothing that the step has left running outlives it.
-      turn.cancel(STEP_ENDED)
-      turn.close()
+      invocation.cancel(STEP_ENDED)
+      invocation.close()
       this.#limit.close()
     }
   }
@@ -190,17 +190,17 @@ export class StepAttempt {
   #abandonLater(abandon: () => void): ReturnType<typeof startTimer> {
     // An aborted step may be waiting for an operation, which never settles.
     if (this.#isAborted) return startRealTimer(ABANDON_AT_STOP_MS, abandon)
-    return startTimer(this.#turn.top.cancelled ? ABANDON_AT_STOP_MS : ABANDON_STEP_MS, () => {
+    return startTimer(this.#invocation.top.cancelled ? ABANDON_AT_STOP_MS : ABANDON_STEP_MS, () => {
       this.#warn('has ignored its cancel, and may still be running: pass currentSignal() to what it waits for')
       abandon()
     })
   }
 
   #step(): FlowStep {
-    const [id, attempt, turn] = [this.#id, this.#number, this.#turn]
+    const [id, attempt, invocation] = [this.#id, this.#number, this.#invocation]
     const emit = (value: unknown): void => {
       // A late callback of an abandoned attempt must neither mix with the next attempt, nor end the process.
-      if (!turn.hasEnded)
+      if (!invocation.hasEnded)
         this.#context.emissions.add({ step: this.#code.name, id, attempt, index: this.#emitted++, value })
     }
     return { id, attempt, emit, once: (transaction, fn) => this.#callOnce(transaction, fn) as never }
@@ -208,7 +208,7 @@ export class StepAttempt {
 
   #callOnce(transaction: unknown, fn: () => unknown): Promise<unknown> {
     const { workflow, key, run } = this.#context
-    const attempt = { name: this.#code.name, id: this.#id, path: pathOf(workflow, key), run, scope: this.#turn }
+    const attempt = { name: this.#code.name, id: this.#id, path: pathOf(workflow, key), run, scope: this.#invocation }
     this.#once ??= new StepOnce(attempt, this.calls.records)
     return this.#once.call(transaction, fn)
   }

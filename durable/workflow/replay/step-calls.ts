@@ -8,7 +8,7 @@ import type { CallingStep } from '../../kind/protocol.ts'
 import type { Heartbeat } from '../../routing/heartbeat.ts'
 import { StoreFailed } from '../../store/store.ts'
 import { StepRecords } from '../../transaction/step-records.ts'
-import type { StepRequests } from '../../transaction/turn.ts'
+import type { StepRequests } from '../../transaction/invocation.ts'
 
 type Step = readonly [workflow: string, key: string, runId: string, stepId: string]
 

@@ -17,7 +17,7 @@ import {
   unpackOrder,
 } from '../../kind/start-order.ts'
 import type { RunStartOptions } from '../../kind/workflow-types.ts'
-import { newId } from '../../transaction/turn.ts'
+import { newId } from '../../transaction/invocation.ts'
 import { checkStart } from '../format/check-start.ts'
 import { logForUsers } from '../format/for-users.ts'
 import { encodeValue } from '../format/journal.ts'

@@ -16,7 +16,7 @@ export function newId(): string {
 }
 
 /** What the nested calls of a function need to know of its own call. */
-export interface TurnCall {
+export interface InvokedCall {
   readonly path: string
   readonly name: string
   /** The same each time that the function runs for this call. */
@@ -41,8 +41,8 @@ export interface StepRequests {
 }
 
 /** One run of an entity's function, and the scope that it runs in. */
-export class Turn extends CancelScope {
-  readonly of: TurnCall
+export class Invocation extends CancelScope {
+  readonly of: InvokedCall
   readonly since = now()
   /** Resolves when the state that the function sees is durable. */
   readonly isDurable: Promise<void> | undefined
@@ -54,18 +54,18 @@ export class Turn extends CancelScope {
   /** How often the function has made each nested call, by the call's hash. */
   #nestedCallCounts: Map<string, number> | undefined
 
-  constructor(parent: CancelScope, of: TurnCall, isDurable: Promise<void> | undefined) {
+  constructor(parent: CancelScope, of: InvokedCall, isDurable: Promise<void> | undefined) {
     super(parent)
     this.of = of
     this.isDurable = isDurable
   }
 
   /** The function that the calling code is part of, if any. */
-  static current(): Turn | undefined {
-    const turn = currentScope()
+  static current(): Invocation | undefined {
+    const invocation = currentScope()
       .lineage()
-      .find((scope) => scope instanceof Turn)
-    return turn?.hasEnded === false ? turn : undefined
+      .find((scope) => scope instanceof Invocation)
+    return invocation?.hasEnded === false ? invocation : undefined
   }
 
   /** The chain of a nested call. @throws GreenroomError `CALL_CYCLE`, or LimitExceeded */
