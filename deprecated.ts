@@ -73,4 +73,4 @@ export type Telling = Pick<Confirmations, 'told' | 'untold'>
 /** @deprecated Use {@link RotateResult}. */
 export type RotatedSecret = Pick<RotateResult, 'told' | 'untold' | 'epoch' | 'until'>
 /** @deprecated Use {@link RevokeResult}. */
-export type RevokedGrants = Pick<RevokeResult, 'revoked' | 'untold'>
+export type RevokedGrants = Pick<RevokeResult, 'revoked'>

@@ -21,7 +21,6 @@ const COMMANDS = [
   `call ${ANOTHER} troupe#hi`,
   `stream ${ANOTHER} troupe#count 1`,
   `ping ${ANOTHER} --count 1`,
-  'rtt',
   `level info ${ANOTHER}`,
   'complete -- call t',
 ]

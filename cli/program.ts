@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs'
 import { Command, type CommandUnknownOpts } from 'commander'
 import { chaosCommands } from './features/chaos/declare.ts'
-import { codeCommands } from './features/code/declare.ts'
 import { debugCommands } from './features/debug/declare.ts'
 import { deployCommands } from './deploy/declare.ts'
 import { grantsCommands } from './features/grant-admin/declare.ts'
@@ -30,7 +29,6 @@ const FIRST: Readonly<Record<string, readonly string[]>> = {
 /** Every subcommand, in the order of `--help`. Completion and docs/reference/cli.md follow from this list. */
 const GROUPS: readonly CommandGroup[] = [
   deployCommands,
-  codeCommands,
   inspectCommands,
   historyCommands,
   controlCommands,

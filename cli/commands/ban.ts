@@ -3,7 +3,7 @@ import { currentLedger } from '../../discovery/admission/ledger-keeper.ts'
 import { currentActor } from '../../index.ts'
 import { type BannedMember, banMember, unbanMember } from '../../admin.ts'
 import { EXIT } from '../kit/command-error.ts'
-import { checkConfirmed, reportConfirmations } from '../kit/mesh/check-confirmed.ts'
+import { checkConfirmed } from '../kit/mesh/check-confirmed.ts'
 import { chooseMesh } from '../kit/mesh/choose-mesh.ts'
 import { joinKnown } from '../kit/mesh/join-known.ts'
 import { withMesh } from '../kit/mesh/with-mesh.ts'
@@ -15,7 +15,7 @@ import type { MembershipOptions } from '../declare/membership.ts'
 
 /** Bans a member and optionally rotates the secret. Without a member, lists the bans. */
 export async function ban(member: string | undefined, options: MembershipOptions['ban']): Promise<number> {
-  const { json, why, reason = why ?? '', rotate } = options
+  const { json, reason = '', rotate } = options
   const mesh = chooseMesh(options)
   if (member === undefined) return await listBanned(mesh, json === true)
   const output = openOutput(json === true)
@@ -23,7 +23,7 @@ export async function ban(member: string | undefined, options: MembershipOptions
   if (rotate === true && rootsCalled(member).length === 0) return await rotateWithoutBan(member, mesh, output)
   const { member: banned, confirmed, unconfirmed } = await banMember(member, { reason })
   const rotation = rotate === true ? await rotateHere(mesh, undefined) : undefined
-  const report = { banned, ...reportConfirmations(confirmed, unconfirmed) }
+  const report = { banned, confirmed, unconfirmed }
   if (output.json) await output.document(rotation === undefined ? report : { ...report, rotation })
   else {
     await output.line(`${visible(banned.name) || 'a member'} (${shortId(banned.id)}) is banned from mesh '${mesh}'`)
@@ -70,7 +70,7 @@ export async function unban(member: string, options: MembershipOptions['unban'])
   const output = openOutput(options.json === true)
   await using _joined = await joinKnown(mesh)
   const { member: unbanned, confirmed, unconfirmed } = await unbanMember(member)
-  if (output.json) await output.document({ unbanned, ...reportConfirmations(confirmed, unconfirmed) })
+  if (output.json) await output.document({ unbanned, confirmed, unconfirmed })
   else {
     const who = `${visible(unbanned.name) || 'it'} (${shortId(unbanned.id)})`
     await output.line(`${who} may come back to mesh '${mesh}', by a new invitation if the secret was changed since`)

@@ -44,14 +44,6 @@ export async function ping(given: readonly string[], options: InspectOptions['pi
   })
 }
 
-/** Like {@link ping}, but always prints a table or an array. */
-export async function rtt(given: readonly string[], options: InspectOptions['rtt']): Promise<number> {
-  return await withMesh(options, async (meshView, output) => {
-    const reports = await measure(meshView, chooseActors(meshView, given), { ...options, interval: 0 })
-    return await printTable(reports, output)
-  })
-}
-
 function chooseActors(meshView: MeshView, given: readonly string[]): MemberSnapshot[] {
   const members = meshView.members()
   return given.length === 0 ? members.filter(({ parent }) => parent === null) : findEach(members, given, true)

@@ -1,7 +1,7 @@
-import { rotateSecret } from '../../admin.ts'
+import { type Confirmations, rotateSecret } from '../../admin.ts'
 import { describeOutdated } from '../../discovery/admission/follow-mount.ts'
 import { givenSecretFile } from '../../discovery/admission/secret-file.ts'
-import { checkConfirmed, type ConfirmationReport, reportConfirmations } from '../kit/mesh/check-confirmed.ts'
+import { checkConfirmed } from '../kit/mesh/check-confirmed.ts'
 import { chooseMesh } from '../kit/mesh/choose-mesh.ts'
 import { joinKnown } from '../kit/mesh/join-known.ts'
 import { openOutput } from '../kit/output/output.ts'
@@ -9,7 +9,7 @@ import { visible } from '../kit/output/text.ts'
 import type { MembershipOptions } from '../declare/membership.ts'
 
 /** The output of `rotate --json`. */
-export interface RotateReport extends ConfirmationReport<string> {
+export interface RotateReport extends Pick<Confirmations, 'confirmed' | 'unconfirmed'> {
   readonly mesh: string
   /** How often the secret of the mesh has changed. */
   readonly epoch: number
@@ -31,7 +31,7 @@ export async function rotate(options: MembershipOptions['rotate']): Promise<void
 /** Rotates the secret. This process must have joined the mesh as a root. */
 export async function rotateHere(mesh: string, overlapMs: number | undefined): Promise<RotateReport> {
   const { epoch, confirmed, unconfirmed, until } = await rotateSecret(overlapMs === undefined ? {} : { overlapMs })
-  return { mesh, epoch, ...reportConfirmations(confirmed, unconfirmed), until: new Date(until).toISOString() }
+  return { mesh, epoch, confirmed, unconfirmed, until: new Date(until).toISOString() }
 }
 
 export function drawRotation({ mesh, epoch, confirmed, unconfirmed, until }: RotateReport): string[] {

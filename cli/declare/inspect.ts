@@ -2,14 +2,7 @@ import { Option } from 'commander'
 import { EVENT_TYPES, LEVELS, TOP_ORDERS } from '../kit/input/choices.ts'
 import { readConditions, readCount, readPort, readRecent } from '../kit/input/read-option.ts'
 import { readDuration, readTimeout } from '../kit/input/read-time.ts'
-import {
-  commandGroup,
-  type Declaration,
-  type OptionsOf,
-  TIMEOUT,
-  WHERE,
-  withMeshOptions,
-} from '../kit/subcommands/declaration.ts'
+import { commandGroup, type Declaration, type OptionsOf, TIMEOUT, WHERE } from '../kit/subcommands/declaration.ts'
 
 /** The subcommands that inspect a mesh. */
 export const inspectCommands = commandGroup('Inspect a mesh:', declare, {
@@ -24,7 +17,6 @@ export const inspectCommands = commandGroup('Inspect a mesh:', declare, {
   arbiter: async () => (await import('../commands/arbiter.ts')).arbiter,
   describe: async () => (await import('../commands/describe.ts')).describe,
   ping: async () => (await import('../commands/ping.ts')).ping,
-  rtt: async () => (await import('../commands/ping.ts')).rtt,
   health: async () => (await import('../commands/health.ts')).health,
   doctor: async () => (await import('../commands/doctor.ts')).doctor,
 })
@@ -136,14 +128,6 @@ function declare(declaration: Declaration) {
       .argument('[actor...]', 'actor names, ids or id suffixes; a name means all actors that have it')
       .option('-n, --count <number>', 'number of pings per actor; default 5', readCount)
       .option('-i, --interval <time>', 'pause between a reply and the next ping; default 200ms', readTimeout)
-      .option(...TIMEOUT),
-    rtt: withMeshOptions(
-      declaration.hidden('rtt', "prints the table of 'greenroom ping', without pauses", [
-        'greenroom rtt donny gretchen',
-      ]),
-    )
-      .argument('[actor...]', 'actor names, ids or id suffixes')
-      .option('-n, --count <number>', 'number of pings per actor; default 5', readCount)
       .option(...TIMEOUT),
     health: look(
       'health',

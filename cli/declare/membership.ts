@@ -3,7 +3,7 @@ import { PROFILES } from '../kit/input/choices.ts'
 import { loosenChoices, refuseRepeats } from '../kit/input/read-declared.ts'
 import { readCount, readPort, readWords } from '../kit/input/read-option.ts'
 import { readDuration, readExpiry } from '../kit/input/read-time.ts'
-import { commandGroup, Declaration, type OptionsOf, STORE, whyOption } from '../kit/subcommands/declaration.ts'
+import { commandGroup, Declaration, type OptionsOf, STORE } from '../kit/subcommands/declaration.ts'
 
 /** The subcommands that manage mesh membership. */
 export const membershipCommands = commandGroup('Manage membership:', declare, {
@@ -106,7 +106,6 @@ function declare(declaration: Declaration) {
       ])
       .argument('[member]', 'member name, peer id or id suffix; the member may be offline')
       .option('-r, --reason <words>', 'reason, shown in the list of bans')
-      .addOption(whyOption())
       .option('--rotate', 'also replaces the secret; otherwise the member could rejoin under a new identity'),
     unban: declaration
       .ofMesh('unban', 'lifts a ban; if the secret has changed since, the member also needs a new invitation', [

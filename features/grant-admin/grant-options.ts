@@ -47,8 +47,6 @@ export interface IssuedGrant extends GrantInfo {
 export interface RevokeOptions extends GrantMeshOptions {
   /** The reason, shown to the holder; at most 256 characters. Default: none. */
   readonly reason?: string
-  /** @deprecated Use {@link reason}. */
-  readonly why?: string
 }
 
 /** The result of `revokeGrant`. */
@@ -62,6 +60,4 @@ export interface RevokeResult {
    * does not fetch a guest's revocation, so revoke that guest again. A root known only by address has no `id`.
    */
   readonly unconfirmed: readonly ActorRef[]
-  /** @deprecated Use {@link unconfirmed}. */
-  readonly untold: readonly ActorRef[]
 }

@@ -1,16 +1,9 @@
 import { isPeerId } from '../../discovery/records/signing.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import {
-  type ActorRef,
-  GreenroomError,
-  InvalidArgument,
-  NotExposed,
-  RemoteActorError,
-  showActor,
-} from '../../node/errors/errors.ts'
+import { type ActorRef, GreenroomError, InvalidArgument, showActor } from '../../node/errors/errors.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionTypes, readOptions, renamedTo, showGiven } from '../../node/input/read-options.ts'
+import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { isRights, isSubset, parseRights } from '../../rpc/access/rights.ts'
 import { isGuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
@@ -41,12 +34,7 @@ const GRANT_MS = 30 * 24 * 3_600_000
 const MAX_GRANT_MS = 3_653 * 24 * 3_600_000
 
 const text = option.string()
-const reasonType = option.string(MAX_REVOKE_REASON)
-const REVOKE_OPTIONS: OptionTypes<RevokeOptions> = {
-  mesh: text,
-  reason: reasonType,
-  why: renamedTo('reason', reasonType),
-}
+const REVOKE_OPTIONS: OptionTypes<RevokeOptions> = { mesh: text, reason: option.string(MAX_REVOKE_REASON) }
 const GRANT_OPTIONS: OptionTypes<GrantOptions> = {
   mesh: text,
   to: text,
@@ -113,7 +101,7 @@ export async function revoke(given: string, options: RevokeOptions): Promise<Rev
     answers = await askRoots(session, GRANT_REVOKE_GUEST, [[wanted, reason, by.name]], { withLost: true })
   else if (offers.length > 0) answers = await askRoots(session, GRANT_OFFER, offers, { withLost: true })
   const revoked = [...revocations.map(({ chain }) => store.infoOf(chain)), ...infosIn(answers)]
-  const failed = failuresIn(answers)
+  const failed = unanswered(answers)
   if (revoked.length === 0)
     throw unknownGrant(
       (failed.length === 0 ? '' : `nothing was revoked, and ${showFailed(failed)}; `) +
@@ -122,14 +110,14 @@ export async function revoke(given: string, options: RevokeOptions): Promise<Rev
     )
   const confirmed = answers.flatMap(({ actor, silent }) => (silent === undefined ? [refOf(actor)] : []))
   const unconfirmed = failed.map(({ actor }) => refOf(actor))
-  return { revoked, confirmed, unconfirmed, untold: unconfirmed }
+  return { revoked, confirmed, unconfirmed }
 }
 
 export async function list(options: GrantMeshOptions): Promise<GrantInfo[]> {
   const session = await openSession(readOptions('listGrants', options, { mesh: text }).mesh)
   const { store } = session
   const answers = await askRoots(session, GRANT_LIST, [[]])
-  const silent = failuresIn(answers).filter(({ isRefused }) => !isRefused)
+  const silent = unanswered(answers).filter(({ isRefused }) => !isRefused)
   if (silent.length > 0) areaLog('nursery').warn(`the list of grants may be incomplete: ${showFailed(silent)}`)
   const all = [...store.grants.values().map((chain) => store.infoOf(chain)), ...infosIn(answers)]
   return [...Map.groupBy(all, ({ id, to }) => `${id} ${to}`).values()]
@@ -170,13 +158,6 @@ function checkLive({ store }: GrantSession, chain: Chain): void {
 async function deliver(session: GrantSession, { bytes, to }: Chain): Promise<boolean> {
   const answers = await askRoots(session, GRANT_OFFER, [['grant', bytes, to]], { also: to })
   return answers.some(({ value }) => value === true)
-}
-
-/** A build without grants has nothing to revoke or list. */
-function failuresIn(answers: readonly RootAnswer[]): Unanswered<ActorRef>[] {
-  return unanswered(answers).filter(
-    ({ error }) => !(error instanceof RemoteActorError && error.cause instanceof NotExposed),
-  )
 }
 
 function showFailed(failed: readonly Unanswered<ActorRef>[]): string {

@@ -4,7 +4,6 @@ import { profiles } from '../../discovery/records/profile.ts'
 import { Cancelled, describeError, NotExposed } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
-import { encodeAct } from '../../nursery/events/observed.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { VOUCH } from '../../nursery/placement/builtins.ts'
 import type { FrameStream } from '../../rpc/wire/frame-stream.ts'
@@ -251,11 +250,11 @@ export class HostedActor {
       case 'described':
       case 'recalled':
         if (message.request >= 0) break
-        this.#send([PASSED, { ...withWireActs(message), request: -message.request } satisfies RelayedReply])
+        this.#send([PASSED, { ...message, request: -message.request } satisfies RelayedReply])
         return
       case 'observed':
       case 'heard':
-        this.#send([PASSED, withWireActs(message) satisfies RelayedReply])
+        this.#send([PASSED, message satisfies RelayedReply])
         return
       case 'identified':
       case 'signalled':
@@ -373,9 +372,4 @@ export class HostedActor {
       this.#stream?.abort(error as Error)
     }
   }
-}
-
-/** The owner may run the first release. */
-function withWireActs<Reply extends RelayedReply>(reply: Reply): Reply {
-  return 'items' in reply ? { ...reply, items: reply.items.map(encodeAct) } : reply
 }

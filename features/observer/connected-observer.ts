@@ -71,10 +71,6 @@ export class ConnectedObserver implements MeshObserver {
     return refOf(this.#connection.gate)
   }
 
-  get gate(): ActorRef {
-    return this.via
-  }
-
   async snapshot(options: SnapshotOptions = {}): Promise<DiscoverySnapshot> {
     return await this.#connection.snapshot(readOptions('snapshot', options, SNAPSHOT_OPTIONS))
   }

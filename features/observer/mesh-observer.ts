@@ -18,8 +18,6 @@ export interface MeshObserver extends AsyncDisposable {
   readonly self: ActorRef
   /** The actor whose view of the mesh is shown: this actor, or the root that the observer is connected to. */
   readonly via: ActorRef
-  /** @deprecated Use {@link via}. */
-  readonly gate: ActorRef
   /**
    * Returns the view of the mesh that {@link via} has.
    *
@@ -72,7 +70,7 @@ export interface MeshObserver extends AsyncDisposable {
    * Drains an actor: it leaves its groups, finishes its calls in flight, and then stops as after {@link cancel}.
    *
    * @returns once the actor begins to stop
-   * @throws GreenroomError `NOT_ENDED` if the actor does not answer, or runs a build that cannot drain
+   * @throws GreenroomError `NOT_ENDED` if the actor does not answer
    */
   drain(member: MemberSnapshot, options?: DrainOptions): Promise<DrainOutcome>
   /**

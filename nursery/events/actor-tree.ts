@@ -91,8 +91,6 @@ export interface ChildTree extends ActorRef {
   readonly kind: 'actor' | 'one-shot' | 'task'
   /** The hosting root of an actor started with `on`. */
   readonly hostingRoot?: ActorRef | undefined
-  /** @deprecated Use `hostingRoot`. */
-  readonly host?: ActorRef | undefined
   readonly outcome: 'starting' | 'running' | 'restarting'
   readonly pid: number | undefined
   /** Missing for a task. */

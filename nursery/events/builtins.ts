@@ -56,8 +56,7 @@ export const ERRORS = defineBuiltin({
  * Streams batches of `{ event }`, `{ line }`, `{ discovery }` and `{ missed }`, history first. `request` is
  * `{ events, level, below, recent, discovery?, actors?, timeoutMs? }`; `below` includes descendants. The history also has
  * `{ silent: { actor, why } }` for each descendant that did not answer, within `timeoutMs` (default 1,000) in all.
- * Readers drop items that they do not know. Acts other than `cancel`, `kill`, `call` and `logLevel` travel as the nearest
- * of those, with their own `{ act, what }` in the event's `original`.
+ * Readers drop items that they do not know.
  *
  * @needs `see` for events, `logs` for lines
  */

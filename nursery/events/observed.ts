@@ -1,13 +1,10 @@
-import { type ActorEvent, eventText, MAX_EVENT_TEXT, type OperatorAction } from '../../node/actor/actor-events.ts'
+import { type ActorEvent, eventText, MAX_EVENT_TEXT } from '../../node/actor/actor-events.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import { includesName } from '../../node/input/names.ts'
 import { LOG_LEVELS, type LogLevel } from '../../node/actor/log.ts'
 import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
 import { type LogLine, MAX_LINE_TEXT } from '../../node/actor/log-buffer.ts'
 import * as v from '../../node/input/shapes.ts'
-
-/** The first release can print only these acts. */
-const FIRST_ACTS: readonly OperatorAction[] = ['cancel', 'kill', 'call', 'logLevel']
 
 /** Selects the events and log lines that an observer receives. */
 export interface ObserveFilter {
@@ -181,17 +178,7 @@ export function timeOf(item: Observed): number {
   return 'line' in item ? item.line.at : 0
 }
 
-/** Sends a later act as the nearest one of the first release, which passes `original` on unread. Other items stay. */
-export function encodeAct<Item>(item: Item): Item {
-  const event = (item as { event?: ActorEvent } | undefined)?.event
-  if (event?.type !== 'act' || FIRST_ACTS.includes(event.act)) return item
-  const { act, what } = event
-  const nearest = act === 'drain' ? 'cancel' : act === 'fault' && what === 'kill' ? 'kill' : 'call'
-  const text = eventText(what === undefined ? act : `${act} (${what})`)
-  return { ...item, event: { ...event, act: nearest, what: text, original: { act, what } } }
-}
-
-/** Undoes {@link encodeAct} for a received event, before it is validated. */
+/** The last release sends some acts under the name of another, with the real `{ act, what }` in `original`. */
 function decodeAct(event: Record<string, unknown>): Record<string, unknown> {
   const { act, what } = (event['original'] ?? {}) as Record<string, unknown>
   if (typeof act !== 'string') return event

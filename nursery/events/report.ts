@@ -39,8 +39,6 @@ export interface ChildReport {
   readonly pid: number | undefined
   /** The hosting root of an actor started with `on`. */
   readonly hostingRoot?: ActorRef | undefined
-  /** @deprecated Use `hostingRoot`. */
-  readonly host: ActorRef | undefined
   /** Missing for tasks. */
   readonly startMethod: StartMethod | undefined
   /** Milliseconds since the epoch. */
@@ -91,7 +89,7 @@ export class ChildRecorder {
   #restartCount = 0
   #id = ''
   #pid: number | undefined
-  #host: ActorRef | undefined
+  #hostingRoot: ActorRef | undefined
   #startMethod: StartMethod | undefined
   #process: Describable | undefined
   #endedAt: number | undefined
@@ -149,7 +147,7 @@ export class ChildRecorder {
   up(id = ''): void {
     this.#id = id
     this.#pid = this.#process?.pid
-    this.#host = this.#process?.host
+    this.#hostingRoot = this.#process?.host
     this.#outcome = 'running'
     if (this.kind === 'task') return
     this.#emit({
@@ -210,8 +208,7 @@ export class ChildRecorder {
       kind: this.kind,
       id: this.#id,
       pid: this.#pid,
-      hostingRoot: this.#host,
-      host: this.#host,
+      hostingRoot: this.#hostingRoot,
       startMethod: this.#startMethod,
       startedAt: this.#startedAt,
       endedAt: this.#endedAt,

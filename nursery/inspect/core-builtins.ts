@@ -32,15 +32,7 @@ import { MAX_TREE_CHILDREN } from '../events/actor-tree.ts'
 import { requesterOf, EVENT_FLUSH_MS, readReason, showRequester } from '../runtime/requester.ts'
 import { RuntimeState } from '../runtime/runtime-state.ts'
 import { describeActor } from './describe-tree.ts'
-import {
-  encodeAct,
-  isWanted,
-  keyOf,
-  latestOf,
-  type Observed,
-  type ObserveRequest,
-  type RecallBounds,
-} from '../events/observed.ts'
+import { isWanted, keyOf, latestOf, type Observed, type ObserveRequest, type RecallBounds } from '../events/observed.ts'
 import { readVitalsOf } from './read-vitals.ts'
 import { withoutErrorTexts } from './without-error-texts.ts'
 import { vouchingBuiltins } from '../placement/vouching.ts'
@@ -173,13 +165,13 @@ async function* observe(runtime: ActorRuntime, request: ObserveRequest): AsyncGe
       const ofMesh = request.discovery ? news.map((event) => ({ discovery: event })) : []
       const wanted = ofMesh.filter((item) => isWanted(item, request))
       const before = latestOf([...(await observation.recall(bounds, request.below)), ...wanted], request.recent)
-      yield before.map(encodeAct)
+      yield before
       const known = new Set<string | undefined>(before.flatMap((item) => keyOf(item) ?? []))
       // Items that arrived while the history was gathered may be in the history too.
       const meanwhile = queue.takeAll().filter((item) => !known.has(keyOf(item)))
-      if (meanwhile.length > 0) yield meanwhile.map(encodeAct)
+      if (meanwhile.length > 0) yield meanwhile
     }
-    for await (const batch of batches) yield batch.map(encodeAct)
+    yield* batches
   } finally {
     unlisten?.()
     queue.close()

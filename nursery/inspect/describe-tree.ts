@@ -1,4 +1,4 @@
-import type { Cancelled } from '../../node/errors/errors.ts'
+import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { namedWaits } from '../../node/scopes/waits.ts'
 import { calledKey } from '../../rpc/caller/call-scope.ts'
@@ -64,20 +64,31 @@ export async function describeTree(
   const actor = actorOrOptions instanceof Portal ? actorOrOptions : undefined
   const options = actorOrOptions instanceof Portal ? optionsOfActor : actorOrOptions
   const { timeoutMs = TREE_TIMEOUT_MS } = readOptions('describeTree', options, TREE_OPTIONS)
-  if (actor !== undefined) return nameHostingRoots(await ask(actor, TREE, timeoutMs))
-  return nameHostingRoots(await describeActor(currentRuntime(), { timeoutMs, children: MAX_TREE_CHILDREN }))
+  if (actor === undefined) return await describeOwnTree(currentRuntime(), timeoutMs)
+  return readTree(await ask(actor, TREE, timeoutMs))
 }
 
-/** Adds `hostingRoot` to each placed child. Every release sends it as `host`. */
-function nameHostingRoots(tree: ActorTree): ActorTree {
-  for (const child of tree.nurseries.flatMap(({ children }) => children)) {
-    if (child.host !== undefined) Object.assign(child, { hostingRoot: child.host })
-    if (child.actor !== undefined) nameHostingRoots(child.actor)
-  }
-  return tree
+/** Describes an actor of this process and its descendants, for a reader in this process. */
+export async function describeOwnTree(runtime: ActorRuntime, timeoutMs: number): Promise<ActorTree> {
+  return readTree(await describeActor(runtime, { timeoutMs, children: MAX_TREE_CHILDREN }))
 }
 
-/** Describes an actor of this process, and asks its children over the IPC channel. */
+/** A child as it travels. The last release sends and reads `hostingRoot` only under the name `host`. */
+interface SentChild extends ChildTree {
+  readonly host?: ActorRef | undefined
+}
+
+/** Turns a tree as it travels into the public one. */
+function readTree(tree: ActorTree): ActorTree {
+  const nurseries = tree.nurseries.map((nursery) => ({ ...nursery, children: nursery.children.map(readChild) }))
+  return { ...tree, nurseries }
+}
+
+function readChild({ host, hostingRoot = host, actor, ...child }: SentChild): ChildTree {
+  return { ...child, ...(hostingRoot && { hostingRoot }), ...(actor && { actor: readTree(actor) }) }
+}
+
+/** Describes an actor of this process for another process, and asks its children over the IPC channel. */
 export async function describeActor(runtime: ActorRuntime, bounds: TreeBounds): Promise<ActorTree> {
   const { actor, scope } = runtime
   const waits = waitsOf(runtime)
@@ -172,16 +183,17 @@ async function describeNurseries(nurseries: readonly LiveNursery[], bounds: Tree
   )
 }
 
-async function describeChild(recorder: ChildRecorder, bounds: TreeBounds): Promise<ChildTree> {
-  const { name, id, kind, outcome, pid, host, startMethod, startedAt, restartCount, restarts } = recorder.read()
+async function describeChild(recorder: ChildRecorder, bounds: TreeBounds): Promise<SentChild> {
+  const { name, id, kind, outcome, pid, hostingRoot, startMethod, startedAt, restartCount, restarts } = recorder.read()
   const last = restarts.at(-1)
-  const child: ChildTree = {
+  const child: SentChild = {
     name: truncate(name, MAX_TREE_TEXT),
     id,
     kind,
     outcome: recorder.state,
     pid,
-    host,
+    hostingRoot,
+    host: hostingRoot,
     startMethod,
     since: startedAt,
     restarts: restartCount,

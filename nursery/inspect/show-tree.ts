@@ -89,11 +89,11 @@ function showRestarts(tree: ActorTree, { restarts, lastRestart }: ChildTree): st
   return `${count}, the last one ${age(tree, lastRestart.at)} ago (${oneLine(lastRestart.why)})`
 }
 
-function showCarrier({ kind, id, pid, host, startMethod }: ChildTree): string {
+function showCarrier({ kind, id, pid, hostingRoot, startMethod }: ChildTree): string {
   if (kind === 'task') return ''
   const process = pid === undefined ? 'no process yet' : `process ${pid}`
   const carrier = { process, thread: `thread of ${process}`, warm: `warm, ${process}` }[startMethod ?? 'process']
-  const where = host === undefined ? '' : ` on ${oneLine(host.name) || showId(host.id)}`
+  const where = hostingRoot === undefined ? '' : ` on ${oneLine(hostingRoot.name) || showId(hostingRoot.id)}`
   const words = [id === '' ? undefined : showId(id), carrier + where]
   return ` (${words.filter((word) => word !== undefined).join(', ')})`
 }

@@ -7,7 +7,7 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { Cancelled, describeError, InvalidArgument } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { encodeAct, isRef, readObserved } from '../events/observed.ts'
+import { isRef, readObserved } from '../events/observed.ts'
 import { END_CHILD, WITNESS } from './builtins.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
@@ -77,8 +77,7 @@ export function escalateUnacknowledgedCancels({ rpc, children, discovery, actor,
 export async function sendAuditCopies(rpc: Rpc, discovery: Discovery, act: ActorEvent): Promise<void> {
   // The oldest roots are likely to stay the longest.
   const others = discovery.state.registry.oldestRoots().filter(({ peerId }) => peerId !== discovery.self.id)
-  const tell = async (root: ActorRecord): Promise<unknown> =>
-    await ask(rpc.portal(targetOf(root)), WITNESS, encodeAct({ event: act }).event)
+  const tell = async (root: ActorRecord): Promise<unknown> => await ask(rpc.portal(targetOf(root)), WITNESS, act)
   const send = async (): Promise<unknown> => await Promise.allSettled(others.slice(0, MAX_WITNESSES).map(tell))
   // The actor's own scope is about to be cancelled.
   await waitAtMost(WITNESS_MS, CancelScope.beside(currentScope()).run(send))

@@ -29,7 +29,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'package/released-upgrades',
       'package/troubleshooting',
     ],
-    sources: ['deploy/', 'features/code/', 'cli/deploy/', 'cli/features/code/'],
+    sources: ['deploy/', 'features/code/', 'cli/deploy/'],
     words: /(?<!,)deploy|\bship|allowCode|allow-code|deferReady/,
   },
   patterns: {

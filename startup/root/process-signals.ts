@@ -5,8 +5,8 @@ import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, describeError } from '../../node/errors/errors.ts'
 import { areaLog, warnOfSlowness } from '../../node/actor/log.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { MAX_TREE_CHILDREN, TREE_TIMEOUT_MS } from '../../nursery/events/actor-tree.ts'
-import { describeActor } from '../../nursery/inspect/describe-tree.ts'
+import { TREE_TIMEOUT_MS } from '../../nursery/events/actor-tree.ts'
+import { describeOwnTree } from '../../nursery/inspect/describe-tree.ts'
 import { showTree } from '../../nursery/inspect/show-tree.ts'
 import { drainUnderWatchdog, startStopDeadline } from '../../nursery/runtime/stop-deadline.ts'
 import { hasOwnHandler, noteStopSignal, SAME_SIGNAL_MS } from '../../nursery/process/stop-signal.ts'
@@ -137,7 +137,7 @@ export class ProcessSignals {
       const text =
         this.#runtime === undefined
           ? 'the actor is being started'
-          : showTree(await describeActor(this.#runtime, { timeoutMs: TREE_TIMEOUT_MS, children: MAX_TREE_CHILDREN }))
+          : showTree(await describeOwnTree(this.#runtime, TREE_TIMEOUT_MS))
       process.stderr.write(`${text}\n`)
     } catch (error) {
       process.stderr.write(`the tree of actors cannot be shown: ${describeError(error)}\n`)

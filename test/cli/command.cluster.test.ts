@@ -132,7 +132,7 @@ describe('greenroom ping and rtt', () => {
       answered: 3,
       silent: null,
     })
-    const trips = await json<{ name: string; answered: number }[]>('rtt', '--count', '2')
+    const trips = await json<{ name: string; answered: number }[]>('ping', '--count', '2')
     expect(trips.map(({ name, answered }) => `${name} ${answered}`).sort()).toEqual([
       'circus 2',
       'opera 2',

@@ -14,17 +14,10 @@ test('--help begins with the subcommands that a newcomer needs, and fits into 80
   expect(stdout.split('\n').filter((line) => line.length > 80)).toEqual([])
 })
 
-test.each(['ship', 'rtt'])('%s is not offered, and still has its help', async (name) => {
-  expect(await offered('')).not.toContain(name)
-  expect((await greenroomInProcess('help', name)).stdout).toContain(`Usage: greenroom ${name} `)
-})
-
-test.each(['ban', 'revoke'])('%s offers --reason instead of --why, and refuses both at once', async (name) => {
-  const { stdout } = await greenroomInProcess('help', name)
-  expect(stdout).toContain('--reason <words>')
-  expect(stdout).not.toContain('--why')
-  expect(await offered(name, '--rea')).toEqual(['--reason'])
-  expect(await offered(name, '--')).not.toContain('--why')
-  const both = await greenroomInProcess(name, 'somebody', '--why', 'a', '--reason', 'b')
-  expect(both).toMatchObject({ code: 2, stderr: expect.stringContaining('cannot be used with') as string })
-})
+test.each(['ship --list main.ts', 'rtt', 'ban somebody --why stolen', 'revoke somebody --why unpaid'])(
+  "'%s' is refused as unknown",
+  async (line) => {
+    const refused = await greenroomInProcess(...line.split(' '))
+    expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining('unknown') as string })
+  },
+)

@@ -106,7 +106,7 @@ describe.skipIf(process.platform !== 'linux')(
       ])
         expect((await run(late, ...args)).code).toBe(1)
       expect((await run(two, 'ban', 'nobody', ...mesh)).code).not.toBe(0)
-      await done(two, 'ban', 'one', ...mesh, '--why', 'a test')
+      await done(two, 'ban', 'one', ...mesh, '--reason', 'a test')
       await done(two, 'unban', 'one', ...mesh)
       for (const running of [program, inFront]) {
         running.kill('SIGTERM')

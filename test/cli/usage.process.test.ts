@@ -42,7 +42,7 @@ describe('with one root', () => {
     test('an actor is found as any command prints it', async () => {
       const end = (await json<Named>('describe', 'tenor')).id.slice(-8)
       for (const given of [`…${end}`, `...${end}`, `tenor (${end})`, `'tenor (…${end})'`])
-        expect(await names('rtt', given, '-n', '1', ...patiently)).toEqual(['tenor'])
+        expect(await json<Named>('ping', given, '-n', '1', ...patiently)).toMatchObject({ name: 'tenor' })
     })
 
     test("a name beside its parent's id, as in logs, never chooses the parent", async () => {
@@ -52,7 +52,7 @@ describe('with one root', () => {
     })
 
     test('actors and event types are listed with commas, in any letter case for the types', async () => {
-      expect(await names('rtt', 'tenor,lion', 'clown,', '-n', '1', ...patiently)).toEqual(['tenor', 'lion', 'clown'])
+      expect(await names('ping', 'tenor,lion', 'clown,', '-n', '1', ...patiently)).toEqual(['tenor', 'lion', 'clown'])
       const { stdout } = await greenroom('events', 'tenor, lion', '--type', 'Spawned,ENDED', ...patiently, ...mesh)
       expect(stdout.match(/tenor|lion|clown/g)).toEqual(['tenor', 'lion'])
       expect(await greenroom('logs', 'tenor,lion', '--level', 'WARNING', ...mesh)).toMatchObject({ code: 0 })
@@ -82,7 +82,7 @@ describe('with one root', () => {
     })
 
     test('a dash reads actors and messages from standard input', async () => {
-      const { stdout } = await piped(['tenor\r', '', 'lion'], 'rtt', '-', '-n', '1', '--json', ...patiently)
+      const { stdout } = await piped(['tenor\r', '', 'lion'], 'ping', '-', '-n', '1', '--json', ...patiently)
       expect(JSON.parse(stdout)).toMatchObject([{ name: 'tenor' }, { name: 'lion' }])
       const got: unknown[] = []
       const news = await topic('typed').subscribe()

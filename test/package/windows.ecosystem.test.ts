@@ -69,7 +69,7 @@ describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)',
     expect(inProfile('AppData/Local/greenroom/studio.json')).toHaveLength(1)
     expect(await wine.run(CLI, 'members', '--mesh', 'studio', '--json')).toContain(first.id)
     expect(JSON.parse(await wine.run(CLI, 'rotate', '--mesh', 'studio', '--json'))).toMatchObject({
-      told: [first.name],
+      confirmed: [first.name],
     })
     expect(await wine.run(CLI, 'doctor', '--mesh', 'studio', '--verbose')).toMatch(/^ok +directory/m)
     await wine.run('-e', `process.kill(${first.pid}, 'SIGKILL')`)

@@ -1,5 +1,5 @@
 import { Option } from 'commander'
-import { commandGroup, type Declaration, type OptionsOf, whyOption } from '../../kit/subcommands/declaration.ts'
+import { commandGroup, type Declaration, type OptionsOf } from '../../kit/subcommands/declaration.ts'
 import { readExpiry } from '../../kit/input/read-time.ts'
 
 /** The subcommands that manage grants. */
@@ -38,8 +38,7 @@ function declare(declaration: Declaration) {
         'greenroom revoke 5f0c9a… --reason "the contract has ended"',
       ])
       .argument('<grant>', "the grant's id or text, or its holder's peer id for all its grants")
-      .option('-r, --reason <words>', 'reason, shown to the holder and in the history')
-      .addOption(whyOption()),
+      .option('-r, --reason <words>', 'reason, shown to the holder and in the history'),
     can: declaration
       .ofMesh('can', "prints this machine's id, and lists who may do what", [
         'greenroom can',

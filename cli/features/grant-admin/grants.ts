@@ -5,7 +5,7 @@ import { unquote } from '../../../node/input/unquote.ts'
 import { CommandError, EXIT } from '../../kit/command-error.ts'
 import { readInput, readInputLine } from '../../kit/input/read-input.ts'
 import { readRights } from '../../kit/input/read-rights.ts'
-import { checkConfirmed, reportConfirmations } from '../../kit/mesh/check-confirmed.ts'
+import { checkConfirmed } from '../../kit/mesh/check-confirmed.ts'
 import { openMeshView } from '../../kit/mesh/mesh-view.ts'
 import { withMeshName } from '../../kit/mesh/with-mesh.ts'
 import type { Output } from '../../kit/output/output.ts'
@@ -58,9 +58,9 @@ export async function grant(
 
 export async function revoke(given: string, options: GrantsOptions['revoke']): Promise<number> {
   return await withMeshName(options, async (mesh, output) => {
-    const reason = options.reason ?? options.why ?? ''
+    const reason = options.reason ?? ''
     const { revoked, confirmed, unconfirmed } = await revokeGrant(given, { mesh, reason })
-    if (output.json) await output.document({ revoked, ...reportConfirmations(confirmed, unconfirmed) })
+    if (output.json) await output.document({ revoked, confirmed, unconfirmed })
     else for (const info of revoked) await output.line(`revoked ${describe(info)}`)
     await checkConfirmed(mesh, { confirmed: confirmed.map(showActor), unconfirmed: unconfirmed.map(showActor) }, output)
   })

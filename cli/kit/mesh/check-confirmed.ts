@@ -12,23 +12,6 @@ import { DIAL_MS, dialFailure } from './dial-failure.ts'
 /** Maximum addresses that are dialled to find a running root. */
 const MAX_PROBED_ADDRESSES = 64
 
-/** The fields of `--json` that say which roots have confirmed a change. */
-export interface ConfirmationReport<Root> {
-  readonly confirmed: readonly Root[]
-  /** These roots get the change later, from peers or a join endpoint. */
-  readonly unconfirmed: readonly Root[]
-  /** The former names of the two, which scripts may still read. */
-  readonly told: readonly Root[]
-  readonly untold: readonly Root[]
-}
-
-export function reportConfirmations<Root>(
-  confirmed: readonly Root[],
-  unconfirmed: readonly Root[],
-): ConfirmationReport<Root> {
-  return { confirmed, unconfirmed, told: confirmed, untold: unconfirmed }
-}
-
 /**
  * Says which roots have not confirmed a revocation, ban or rotation. A change to a mesh that is not running succeeds.
  *

@@ -1,4 +1,4 @@
-import { type Command, type CommandOptions, type CommandUnknownOpts, Option, type OptionValues } from 'commander'
+import { type Command, type CommandOptions, type CommandUnknownOpts, type OptionValues } from 'commander'
 import { loosenChoices, readDashes, refuseRepeats } from '../input/read-declared.ts'
 import { readConditions } from '../input/read-option.ts'
 import { readTimeout } from '../input/read-time.ts'
@@ -14,11 +14,6 @@ export const STORE = [
   '--store <url>',
   "store of entities: sqlite:PATH, or postgres://… without a password; default GREENROOM_STORE, else the mesh's file",
 ] as const
-
-/** The former name of `--reason`, which scripts may still use. */
-export function whyOption() {
-  return new Option('--why <text>').conflicts('reason').hideHelp()
-}
 
 interface ActionHooks {
   /** Runs once a subcommand's arguments have been read. */
@@ -82,11 +77,6 @@ export class Declaration {
   /** A subcommand without shared options. */
   plain(name: string, description: string, examples: readonly string[]): Command {
     return subcommand(this.#program, name, description, examples).helpGroup(this.#heading)
-  }
-
-  /** A subcommand with `--json` that another has replaced. It works, but help and completion do not offer it. */
-  hidden(name: string, description: string, examples: readonly string[]) {
-    return withJson(subcommand(this.#program, name, description, examples, { hidden: true }).helpGroup(this.#heading))
   }
 
   /** A subcommand with `--json`. */

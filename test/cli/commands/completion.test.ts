@@ -76,7 +76,7 @@ describe('completion', () => {
       options: new Map([['mesh', 'studio']]),
     })
     expect(place('call', '--json', '--mesh', '')).toMatchObject({ option: 'mesh', argument: undefined })
-    expect(place('rtt', 'a', 'b', '')).toMatchObject({ argument: 'actor', before: ['a', 'b'] })
+    expect(place('ping', 'a', 'b', '')).toMatchObject({ argument: 'actor', before: ['a', 'b'] })
     expect(place('events', '--type', 'up', 'down', '')).toMatchObject({ option: 'type', argument: undefined })
     expect(place('events', '--type', 'up', '--follow', '')).toMatchObject({ option: undefined, argument: 'actor' })
     expect(place('context', 'remove', '')).toMatchObject({ command: 'context remove', argument: 'name' })

@@ -76,7 +76,8 @@ test('changes exit with 3 while the only root is frozen, here or on another mach
   const [here, there] = await Promise.all([server.change(), laptop.change('--json')])
   expectAll(here, 3, /no root has confirmed this.*server.* did not answer/)
   expectAll(there, 3, /"code":"NOT_CONFIRMED"/)
-  for (const { stdout } of there) expect(JSON.parse(stdout)).toMatchObject({ told: [], untold: [expect.anything()] })
+  for (const { stdout } of there)
+    expect(JSON.parse(stdout)).toMatchObject({ confirmed: [], unconfirmed: [expect.anything()] })
   expect(await server.run('revoke', 'a-guest')).toMatchObject({
     code: 1,
     stderr: expect.stringMatching(/server .* could not be asked/),

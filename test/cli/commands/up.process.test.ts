@@ -32,15 +32,12 @@ test('up --detach founds no mesh if its root is killed during the start', async 
   expect(readdirSync(home.state, { recursive: true })).toEqual(['studio.kept', 'studio.kept/host-peer.log'])
 })
 
-test('ban takes its reason by either flag, and its JSON has both names of the confirmations', async () => {
+test('ban takes a reason, and its JSON names the roots that have confirmed', async () => {
   const home = new Machine(join(runtime.path, 'a'))
   const peer = await home.up('rex')
-  for (const flag of ['--reason', '--why']) {
-    const ban = JSON.parse(await home.run('ban', ID, flag, `by ${flag}`, '--json')) as object
-    expect(ban).toMatchObject({ confirmed: ['rex'], unconfirmed: [], told: ['rex'], untold: [] })
-    expect(await home.run('ban')).toContain(`by ${flag}`)
-    if (flag === '--reason') await home.run('unban', ID)
-  }
+  const ban = JSON.parse(await home.run('ban', ID, '--reason', 'stolen on Monday', '--json')) as object
+  expect(ban).toEqual({ banned: expect.objectContaining({ id: ID }) as object, confirmed: ['rex'], unconfirmed: [] })
+  expect(await home.run('ban')).toContain('stolen on Monday')
   await peer.stop()
 })
 

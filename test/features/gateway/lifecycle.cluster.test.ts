@@ -35,8 +35,7 @@ test('a gateway whose tree requires grants serves its guests, and its machine ca
   expect((await orders.next()).value).toBe('tea')
   const revoked = await greenroom('revoke', '--mesh', 'market', guest.self.id, '--reason', 'unpaid', '--json')
   expect(revoked).toMatchObject({ code: 0, stderr: QUIET })
-  const { told } = JSON.parse(revoked.stdout) as { told: unknown[] }
-  expect(JSON.parse(revoked.stdout)).toMatchObject({ confirmed: told, unconfirmed: [], untold: [] })
+  expect(JSON.parse(revoked.stdout)).toMatchObject({ unconfirmed: [] })
   await expect(shop.run(price, 1)).rejects.toThrow(/was revoked by .* \(unpaid\)/)
 })
 

@@ -53,7 +53,7 @@ test('the command grants, accepts, lists and revokes, across restarts, and the h
   {
     await using owner = await startMember(a, options)
     expect(await call(owner.address, 0)).toContain('9 at shop')
-    await command(a, 0, 'revoke', holder, '--why', 'unpaid')
+    await command(a, 0, 'revoke', holder, '--reason', 'unpaid')
     expect(await call(owner.address, 5)).toContain(`grant ${id} was revoked: unpaid`)
   }
   const revocationOf = (env: Machine, grant: string): string =>

@@ -102,7 +102,7 @@ test('the text of a tree has one line for each entry, however its names are writ
             kind: 'actor',
             name: 'understudy',
             id: '12D3KooWhhhhjjjj',
-            host: { name: 'ber\nlin', id: '12D3KooWkkkkllll' },
+            hostingRoot: { name: 'ber\nlin', id: '12D3KooWkkkkllll' },
             outcome: 'running',
             pid: 12,
             startMethod: 'process',

@@ -51,7 +51,11 @@ describe('a placed actor', () => {
       await eventually('it is found', async () => (await findActor('walter'))?.id === portal.id)
       await eventually('so is what it has started', async () => (await findActor('donny')) !== undefined)
       const [child] = nursery.report.children
-      expect(child).toMatchObject({ pid: here.pid, host: { name: 'alpha', id: alpha.id }, startMethod: 'process' })
+      expect(child).toMatchObject({
+        pid: here.pid,
+        hostingRoot: { name: 'alpha', id: alpha.id },
+        startMethod: 'process',
+      })
       nursery.cancel()
     })
     expect(isAlive(pids[0]!)).toBe(false)
@@ -66,7 +70,7 @@ describe('a placed actor', () => {
       await portal.run(nest, 'donny')
       const tree = await describeTree()
       const [child] = tree.nurseries[0]?.children ?? []
-      expect(child).toMatchObject({ name: 'walter', host: { name: 'alpha', id: alpha.id } })
+      expect(child).toMatchObject({ name: 'walter', hostingRoot: { name: 'alpha', id: alpha.id } })
       expect(child?.actor?.nurseries[0]?.children[0]?.name).toBe('donny')
       nursery.cancel()
     })

@@ -46,8 +46,9 @@ describe('a placed actor', () => {
         await portal.invoke('placed#whereAmI')
         const { trees } = await observer.trees()
         const walter = trees.find(({ name }) => name === 'test')?.nurseries[0]?.children[0]
-        const placed = { name: 'walter', hostingRoot: { name: 'alpha' }, host: { name: 'alpha' } }
+        const placed = { name: 'walter', hostingRoot: { name: 'alpha' } }
         expect(walter).toMatchObject({ ...placed, actor: { id: portal.id } })
+        expect(walter).not.toHaveProperty('host')
         expect((await describeTree()).nurseries[0]?.children).toMatchObject([placed])
         expect(nursery.report.children).toMatchObject([placed])
         await eventually('the call by hand was told', () => events.some(({ type }) => type === 'act'))
@@ -148,7 +149,7 @@ describe('a host', () => {
       await openNursery(async (nursery) => {
         const on = ['fresh', 'stale']
         for (const name of ['one', 'two']) await nursery.startActor(name, { modules: ['./placed.ts'], on })
-        expect(nursery.report.children.map(({ host }) => host?.id)).toEqual([fresh.id, fresh.id])
+        expect(nursery.report.children.map(({ hostingRoot }) => hostingRoot?.id)).toEqual([fresh.id, fresh.id])
         await expect(nursery.startActor('three', { modules: ['./nowhere.ts'], on })).rejects.toThrow(
           /stale.*was not found.*fresh.*was not found/,
         )
@@ -173,7 +174,9 @@ describe('a host', () => {
       await openNursery(async (nursery) => {
         for (const name of ['one', 'two', 'three'])
           await nursery.startActor(name, { modules, on: ['small', { id: large.id }] })
-        expect(new Set(nursery.report.children.map(({ host }) => host?.id))).toEqual(new Set([small.id, large.id]))
+        expect(new Set(nursery.report.children.map(({ hostingRoot }) => hostingRoot?.id))).toEqual(
+          new Set([small.id, large.id]),
+        )
         nursery.cancel()
       })
     })

@@ -38,7 +38,7 @@ test.for(['0.1.0', '0.2.0'] as const)(
       const replica = await nursery.startActor('replica', { on: ['old', 'new'], drainMs: 60_000 })
       fresh = await startHost('new')
       old.kill('SIGTERM')
-      await eventually('it has moved', () => nursery.report.children[0]!.host?.name === 'new', 60_000)
+      await eventually('it has moved', () => nursery.report.children[0]!.hostingRoot?.name === 'new', 60_000)
       process.kill((await readVitals(replica)).pid, 'SIGTERM')
       await eventually('it is restarted', () => nursery.report.children[0]!.restartCount === 2)
       await replica.ping()

@@ -54,7 +54,7 @@ describe('a planned stop', () => {
             const { id } = sibling
             const stop = keepCalling([placed, sibling])
             await old.leave()
-            await eventually('it has moved', () => nursery.report.children[0]!.host?.name === 'new')
+            await eventually('it has moved', () => nursery.report.children[0]!.hostingRoot?.name === 'new')
             await stop()
             expect((await sibling.run(work, 0)) === id).toBe(strategy === 'one-for-one')
             expect(state.ended).toBe(state.started)

@@ -1,10 +1,10 @@
-import type { Output } from '../../kit/output/output.ts'
-import { visible } from '../../../node/actor/safe-text.ts'
-import { showBytes } from '../../../node/actor/show-bytes.ts'
-import { shortVersion } from '../../../features/code/format/manifest.ts'
-import { ownPlatform, showPlatform } from '../../../features/code/format/platform.ts'
-import type { LeftOut } from '../../../features/code/scan/left-out.ts'
-import type { ProjectVersion } from '../../../features/code/scan/project.ts'
+import type { Output } from '../kit/output/output.ts'
+import { visible } from '../../node/actor/safe-text.ts'
+import { showBytes } from '../../node/actor/show-bytes.ts'
+import { shortVersion } from '../../features/code/format/manifest.ts'
+import { ownPlatform, showPlatform } from '../../features/code/format/platform.ts'
+import type { LeftOut } from '../../features/code/scan/left-out.ts'
+import type { ProjectVersion } from '../../features/code/scan/project.ts'
 
 const REASONS: Readonly<Record<LeftOut['why'], string>> = {
   ignored: 'ignored by git',
@@ -18,7 +18,7 @@ const REASONS: Readonly<Record<LeftOut['why'], string>> = {
  * Prints what a version sends, and what stays behind.
  * @param maxPackages the table has so many of the largest packages, and a line sums up all. JSON always has all.
  */
-export async function printVersion(scanned: ProjectVersion, out: Output, maxPackages = Infinity): Promise<void> {
+export async function printVersion(scanned: ProjectVersion, out: Output, maxPackages: number): Promise<void> {
   const { id, folder, manifests, packages, unresolved, leftOut, buildOutput } = scanned
   const platform = manifests.at(-1)!.manifest.platform ?? ownPlatform()
   const files = manifests.at(-1)!.manifest.files.map(({ path, size }) => ({ path, bytes: size }))
