@@ -1,16 +1,7 @@
 // The caller says whether it wants error texts, so that a gateway can tell from the arguments what its guest needs.
-import { showActor } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { Need } from '../../rpc/access/needs.ts'
-import {
-  askStream,
-  defineBuiltin,
-  orElse,
-  isTrue,
-  returns,
-  rightTo,
-  unchecked,
-} from '../../rpc/functions/define-builtin.ts'
+import { askStream, defineBuiltin, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
 import type { Reply } from '../kind/protocol.ts'
 import type { Erased, EraseOptions } from '../kind/query-types.ts'
 import type { RetryAnswer, RetryFlags } from '../workflow/format/retry-types.ts'
@@ -104,7 +95,7 @@ export const RUN_TREE = defineBuiltin({
     ['workflow', option.string(64)],
     ['key', option.string()],
     ['withErrors', isTrue],
-    ['folds?', isTrue],
+    ['folds', isTrue],
   ],
   result: returns<TreeRow[]>(),
 })
@@ -160,10 +151,11 @@ export const RUN_REPAIR = defineBuiltin({
   result: returns<string | null>(),
 })
 
+// The last release calls this for a plain retry. This one always calls `runRetryWith`.
 /**
  * Retries a run, from an operation unless that is null. A repeat with the same `id` changes nothing. Streams `[true]`,
- * `[false]` if nothing has failed, `[reason]` if it cannot go on, or [a refusal](#entities). With `takesWarning`,
- * `[{ warning }]` may stand for `[true]`.
+ * `[false]` if nothing has failed, `[reason]` if it cannot go on, or [a refusal](#entities). `[{ warning }]` may stand
+ * for `[true]`. `takesWarning` is always true.
  *
  * @needs `end`, and `call WORKFLOW#$retry`; with `from` also `call WORKFLOW#$restart`
  */
@@ -178,13 +170,14 @@ export const RUN_RETRY = defineBuiltin({
     ['from', unchecked<string | null>()],
     ['ignoreCleanUp', isTrue],
     ['as?', unchecked<string>()],
+    // The last release answers with a warning only if this is set.
     ['takesWarning', isTrue],
   ],
   result: returns<Reply<RetryAnswer>>(),
 })
 
 /**
- * Like `runRetry`, with the options that release 0.6.0 would ignore. With `dryRun`, it only answers.
+ * Like `runRetry`, with two more options. With `dryRun`, it only answers.
  *
  * @needs as `runRetry`; with `restartChildren` also `call WORKFLOW#$restart`
  */
@@ -210,27 +203,20 @@ function retryNeeds([
   return ['end', rightOfKind(workflow, 'retry'), ...(repeats ? [rightOfKind(workflow, 'restart')] : [])]
 }
 
-/** Asks with `runRetry` unless an option needs `runRetryWith`. */
 export function streamRetry(
   portal: Parameters<typeof askStream>[0],
   { workflow, key, id, as }: { workflow: string; key: string; id: string; as?: string | undefined },
   { from, ignoreCleanUp = false, restartChildren = false, dryRun = false }: RetryFlags,
 ): AsyncIterable<Reply<RetryAnswer>> {
   const args = [workflow, key, id, from ?? null, ignoreCleanUp, as, true] as const
-  if (!restartChildren && !dryRun) return askStream(portal, RUN_RETRY, ...args)
   return askStream(portal, RUN_RETRY_WITH, ...args, restartChildren, dryRun)
-}
-
-/** Names a replica that lacks `runRetry` or `runRetryWith`. */
-export function whyNoRetry({ name, id }: { readonly name: string; readonly id: string }): string {
-  return `${showActor({ name, id })} runs an older release, which lacks this kind of retry: upgrade it`
 }
 
 export type PauseAct = 'pause' | 'resume'
 
 /**
- * Pauses or resumes a workflow's tenant, or with null all of it. Streams `[null]`, or `[reason]` if an older replica
- * prevents it, or [a refusal](#entities). Of the attempts with one `id`, only the first commits.
+ * Pauses or resumes a workflow's tenant, or with null all of it. Streams `[null]`, or [a refusal](#entities).
+ * Of the attempts with one `id`, only the first commits.
  *
  * @needs `end`, and `call WORKFLOW#$pause` or `call WORKFLOW#$resume`
  */
@@ -243,15 +229,10 @@ export const RUN_PAUSE = defineBuiltin({
     ['workflow', option.string(64)],
     ['tenant', unchecked<string | null>()],
     ['as?', unchecked<string>()],
-    ['id?', orElse(option.string(64))],
+    ['id', option.string(64)],
   ],
-  result: returns<Reply<string | null>>(),
+  result: returns<Reply<null>>(),
 })
-
-/** Names a replica that lacks `runPause`, and would go on during a pause. */
-export function whyNoPauses({ name, id }: { readonly name: string; readonly id: string }): string {
-  return `${showActor({ name, id })} runs a release before 0.6.0, which has no pauses: upgrade it`
-}
 
 export interface QueueReport {
   readonly oldestQueuedMs: number | null

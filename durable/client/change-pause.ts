@@ -1,14 +1,13 @@
 // A caller's side of pausing and resuming a workflow. Any replica can serve both, and both may be repeated.
-import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { Member } from '../../patterns/service/member.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import { askStream } from '../../rpc/functions/define-builtin.ts'
-import { type PauseAct, RUN_PAUSE, whyNoPauses } from '../admin/builtins.ts'
+import { type PauseAct, RUN_PAUSE } from '../admin/builtins.ts'
 import { loadClient } from './handle.ts'
-import { isUnknownBuiltin } from './queries.ts'
 import { streamFromReplicas } from './replica-stream.ts'
 
 /** @param args the arguments of `pause` or `resume`, as given */
@@ -18,15 +17,10 @@ export async function changePause(act: PauseAct, workflow: string, args: readonl
   const id = crypto.randomUUID()
   const open = (portal: Member['portal']): AsyncIterable<unknown> =>
     askStream(portal, RUN_PAUSE, act, workflow, tenant, undefined, id)
-  const explainOld = (error: unknown, { portal }: Member): Error | undefined =>
-    isUnknownBuiltin(error) ? new NotExposed(functionId, whyNoPauses(portal)) : undefined
   const replicas = (await loadClient()).directory.replicasOf(workflow)
   const scope = new CallScope(currentScope(), new CancelScope(), NO_OPTIONS, `calling ${functionId}`)
   try {
-    for await (const refusal of streamFromReplicas(replicas, { functionId, open, explainOld }, scope)) {
-      if (refusal === null) return
-      throw new NotExposed(functionId, refusal as string)
-    }
+    for await (const _confirmation of streamFromReplicas(replicas, { functionId, open }, scope)) return
   } finally {
     scope.close()
   }

@@ -1,13 +1,13 @@
 // A caller's side of retrying one run, and of retrying or cancelling many.
 import { areaLog } from '../../node/actor/log.ts'
-import { GreenroomError, InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { Member } from '../../patterns/service/member.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
-import { streamRetry, whyNoRetry } from '../admin/builtins.ts'
+import { streamRetry } from '../admin/builtins.ts'
 import { type BulkAct, changeRuns, filterFor } from '../admin/change-runs.ts'
 import { COUNT_OPTIONS } from '../kind/address.ts'
 import { checkFilter } from '../kind/check-filter.ts'
@@ -16,7 +16,6 @@ import type { Workflow, WorkflowRun } from '../kind/workflow-types.ts'
 import { newId } from '../transaction/invocation.ts'
 import type { RetryAnswer } from '../workflow/format/retry-types.ts'
 import { loadClient } from './handle.ts'
-import { isUnknownBuiltin } from './queries.ts'
 import { streamFromReplicas } from './replica-stream.ts'
 
 type Options = BulkOptions & RunRetryOptions
@@ -78,15 +77,12 @@ function readBulkOptions(act: BulkAct, given: Options): Options {
 }
 
 async function askRetry({ workflow, key }: WorkflowRun, options: RunRetryOptions): Promise<RetryAnswer> {
-  // A replica that lacks the option is avoided under this name, and must still get plain retries.
-  const functionId = `${workflow}#$retry${options.restartChildren === true ? 'With' : ''}`
+  const functionId = `${workflow}#$retry`
   const id = newId()
   const open = (portal: Member['portal']): AsyncIterable<unknown> => streamRetry(portal, { workflow, key, id }, options)
-  const explainOld = (error: unknown, { portal }: Member): Error | undefined =>
-    isUnknownBuiltin(error) ? new NotExposed(functionId, whyNoRetry(portal)) : undefined
   const replicas = (await loadClient()).directory.replicasOf(workflow)
   const scope = new CallScope(currentScope(), new CancelScope(), NO_OPTIONS, `calling ${functionId}`)
-  const answers = streamFromReplicas(replicas, { functionId, key, open, explainOld }, scope)
+  const answers = streamFromReplicas(replicas, { functionId, key, open }, scope)
   try {
     return (await answers.next()).value as RetryAnswer
   } finally {

@@ -1,10 +1,9 @@
-import { InvalidArgument, NotExposed, RemoteActorError, showActor } from '../../node/errors/errors.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Drain } from '../../nursery/runtime/drain.ts'
 import { LazyState } from '../../nursery/runtime/runtime-state.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
-import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { type Kind, KIND } from '../kind/kind.ts'
 import { throughOutages } from '../kind/outages.ts'
@@ -65,11 +64,7 @@ export class RunHandle implements WorkflowRun {
     const mode = this[START_MODE]
     if (this[HAS_TRANSACTION]) return await this.#request({ type: 'start', args, mode })
     if (mode === undefined) return (await this.#row.call('start', args)) as boolean
-    try {
-      return (await this.#row.call('startWith', [mode, ...args])) as boolean
-    } catch (error) {
-      throw explainOldReplica(error, this.workflow)
-    }
+    return (await this.#row.call('startWith', [mode, ...args])) as boolean
   }
 
   with(options: RunStartOptions): RunHandle {
@@ -122,11 +117,4 @@ export class RunHandle implements WorkflowRun {
     await writer.write(this.#options.transaction!, this[KIND], this.key, request)
     return true
   }
-}
-
-/** Names the cure if no replica has `startWith`. */
-export function explainOldReplica(error: unknown, workflow: string): unknown {
-  if (!(error instanceof RemoteActorError && refusesFunction(error) && error.cause instanceof NotExposed)) return error
-  const message = `${showActor(error.origin)} cannot start runs of '${workflow}' with delayMs or replace: upgrade it to 0.6.0`
-  return new NotExposed(`${workflow}#startWith`, message)
 }

@@ -1,5 +1,5 @@
 // Sends the starts of `startMany`. A batch is only their first attempt: a start without an answer is repeated as a single call.
-import { InvalidArgument, RemoteActorError, StartsFailed } from '../../node/errors/errors.ts'
+import { StartsFailed } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
@@ -14,7 +14,6 @@ import { Attempts } from './attempts.ts'
 import { checkStarts } from './check-starts.ts'
 import type { EntityClient } from './client.ts'
 import { loadClient } from './handle.ts'
-import { explainOldReplica } from './run-handle.ts'
 import type { ListedStart, StartList } from './start-list.ts'
 
 /** How a start's attempt in a batch has ended. Null means that the answer was lost, so the start may have committed. */
@@ -40,8 +39,7 @@ export class StartSender {
       for (const [at, outcome] of (await settling).entries()) {
         if (outcome.status === 'fulfilled') continue
         scope.throwIfCancelled()
-        const cause: unknown = mode === undefined ? outcome.reason : explainOldReplica(outcome.reason, kind.name)
-        throw new StartsFailed(kind.name, starts[at]!.index, list.results(), cause)
+        throw new StartsFailed(kind.name, starts[at]!.index, list.results(), outcome.reason)
       }
     }
   }
@@ -125,20 +123,16 @@ class Batch {
   async #request(group: readonly Pending[], scope: CallScope): Promise<readonly Outcome[]> {
     const client = this.#client
     const functionId = this.#functionId
-    const purpose = `${functionId} in batches`
     const replicas = client.directory.replicasOf(this.#workflow)
     const replica = await new Attempts(replicas, functionId, group[0]!.key, scope).nextIfAny()
-    if (replica === undefined || replica.lacks(purpose)) return group.map(() => 'unsent')
+    if (replica === undefined) return group.map(() => 'unsent')
     client.starterOf(this.#workflow, this.#name)!.lastReplica = replica.record
     try {
       return await client.send<Outcome[]>(replicas, replica, functionId, [group.map(({ sent }) => sent)], scope)
     } catch (error) {
       scope.throwIfCancelled()
-      // Releases before 0.7.0 take a batch for a malformed envelope.
-      const isOld = error instanceof RemoteActorError && error.cause instanceof InvalidArgument
-      if (isOld) replica.refused(purpose)
       // If the error lasts, each start's single call reports it.
-      return group.map(() => (isOld || wasRefused(error) ? 'unsent' : null))
+      return group.map(() => (wasRefused(error) ? 'unsent' : null))
     }
   }
 }

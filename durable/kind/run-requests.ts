@@ -25,7 +25,6 @@ export interface Origin {
   readonly user?: string | undefined
   readonly trace?: string | undefined
   readonly parent?: Parent
-  /** Release 0.5.0 ignores this field. */
   readonly order?: StartOrder | undefined
 }
 
@@ -54,7 +53,7 @@ export type StopMode = 'cancel' | 'kill'
 export interface RunRequests {
   /** From a parent or an entity: starts the run. */
   $begin: (args: readonly unknown[], origin: Origin) => void
-  /** Like `$begin`, with options. A replica of release 0.5.0 lacks this function, and leaves the send to a newer replica. */
+  /** Like `$begin`, with options. */
   $beginWith: (args: readonly unknown[], origin: Origin, mode: StartMode) => void
   /** From a parent, an entity or an operator: cancels or kills the run. An entity adds the time of its request. */
   $stop: (how: StopMode, reason: Cancel, parent?: Parent, atMicros?: number) => void

@@ -225,7 +225,6 @@ export interface WorkflowRun<Args extends unknown[] = any[], Result = any, Signa
    * Where grants are required, it needs the rights `end` and `call WORKFLOW#$retry`, and with `from` or `restartChildren` also `call WORKFLOW#$restart`.
    *
    * @throws GreenroomError `RETRY_REFUSED` with the reason and the cure, as when the run or a child has cleaned up, its code still throws, or it is a child
-   * @throws NotExposed if all replicas have a release before 0.6.0, or one that lacks `restartChildren`
    * @example
    * ```ts
    * await importing.get('17').retry()
@@ -361,7 +360,6 @@ export interface Workflow<Args extends unknown[] = any[], Result = any, Signals 
    * Where grants are required, it needs the rights `end` and `call WORKFLOW#$pause`.
    *
    * @throws InvalidArgument if the tenant is neither a string nor a number. `undefined` does not stand for all.
-   * @throws NotExposed if a replica has a release before 0.6.0. Nothing is paused then.
    * @throws RemoteActorError whose cause is `InvalidArgument` for a tenant without `limits.by`, or `LimitExceeded` if 10,000 are paused
    * @example
    * ```ts

@@ -59,15 +59,15 @@ export const entityAdmin: Feature = {
       return await repairRun(runtime, peer, { act, workflow, key, as })
     }),
     serve(RUN_RETRY, async function* (runtime: ActorRuntime, peer, ...args) {
-      const [workflow, key, id, from, ignoreCleanUp, as, takesWarning] = args
+      const [workflow, key, id, from, ignoreCleanUp, as] = args
       const { serveRetry } = await import('./serve-runs.ts')
-      yield await serveRetry(runtime, peer, { workflow, key, id, from, ignoreCleanUp, as, takesWarning })
+      yield await serveRetry(runtime, peer, { workflow, key, id, from, ignoreCleanUp, as })
     }),
     serve(RUN_RETRY_WITH, async function* (runtime: ActorRuntime, peer, ...args) {
-      const [workflow, key, id, from, ignoreCleanUp, as, takesWarning, restartChildren, dryRun] = args
+      const [workflow, key, id, from, ignoreCleanUp, as, _takesWarning, restartChildren, dryRun] = args
       const { serveRetry } = await import('./serve-runs.ts')
       const flags = { from, ignoreCleanUp, restartChildren, dryRun }
-      yield await serveRetry(runtime, peer, { workflow, key, id, as, takesWarning, ...flags })
+      yield await serveRetry(runtime, peer, { workflow, key, id, as, ...flags })
     }),
     serve(RUN_PAUSE, async function* (runtime: ActorRuntime, peer, act, workflow, tenant, as, id) {
       const { servePause } = await import('./serve-runs.ts')

@@ -5,7 +5,7 @@ import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { requesterOf } from '../../nursery/runtime/requester.ts'
-import { type PauseAct, type QueueReport, whyNoPauses } from '../admin/builtins.ts'
+import type { PauseAct, QueueReport } from '../admin/builtins.ts'
 import { kinds } from '../kind/kind.ts'
 import type { Reply } from '../kind/protocol.ts'
 import { pathOf } from '../store/format.ts'
@@ -35,15 +35,13 @@ interface RepairRequest {
 interface RetryCall extends Omit<RepairRequest, 'act'>, Omit<RetryFlags, 'from'> {
   readonly id: string
   readonly from: unknown
-  /** Whether the caller understands a warning. Release 0.6.0 would mistake it for a refusal. */
-  readonly takesWarning: boolean
 }
 
 interface PauseRequest extends Pick<RepairRequest, 'workflow' | 'as'> {
   readonly act: PauseAct
   readonly tenant: unknown
-  /** Makes the request idempotent. Release 0.6.0 sends no id. */
-  readonly id: string | undefined
+  /** Makes the request idempotent. */
+  readonly id: string
 }
 
 export async function serveTree(
@@ -51,7 +49,7 @@ export async function serveTree(
   workflow: string,
   key: string,
   withErrors: boolean,
-  folds: boolean = false,
+  folds: boolean,
 ): Promise<TreeRow[]> {
   const isServed = (name: string): boolean =>
     name === workflow || runtime.discovery.directory.members(groupOfKind(name)).length > 0
@@ -87,7 +85,7 @@ export async function repairRun(runtime: ActorRuntime, peer: string, request: Re
 }
 
 export async function serveRetry(runtime: ActorRuntime, peer: string, request: RetryCall): Promise<Reply<RetryAnswer>> {
-  const { workflow, key, from, as, takesWarning, ...others } = request
+  const { workflow, key, from, as, ...others } = request
   if (from !== null && typeof from !== 'string') throw new InvalidArgument("'from' is an operation's name, or null")
   const { calls } = runsOf(runtime, workflow)
   const ref = refOf(kinds.get(workflow)!, key)
@@ -99,21 +97,15 @@ export async function serveRetry(runtime: ActorRuntime, peer: string, request: R
   if (retry.dryRun !== true)
     recordAct(runtime, peer, as, `${workflow}#$retry ${JSON.stringify(key)}${showFlags(retry)}`)
   try {
-    const answer = await untilCancelled(currentScope(), calls.callOnce(ref, '$retry', retry))
-    return [typeof answer === 'object' && !takesWarning ? true : answer]
+    return [await untilCancelled(currentScope(), calls.callOnce(ref, '$retry', retry))]
   } catch (error) {
     if (!(error instanceof StoreFailed)) throw error
     return storeRefusal(error)
   }
 }
 
-/** Answers with null, or why nothing was done. */
-export async function servePause(
-  runtime: ActorRuntime,
-  peer: string,
-  request: PauseRequest,
-): Promise<Reply<string | null>> {
-  const { act, workflow, tenant, as, id = newId() } = request
+export async function servePause(runtime: ActorRuntime, peer: string, request: PauseRequest): Promise<Reply<null>> {
+  const { act, workflow, tenant, as, id } = request
   if (tenant !== null && typeof tenant !== 'string') throw new InvalidArgument('a tenant is a string, or null for all')
   const kind = kinds.get(workflow)!
   const { pauses } = runsOf(runtime, workflow).queueOf(kind)
@@ -122,8 +114,6 @@ export async function servePause(
   if (refusal !== undefined) return refusal
   recordAct(runtime, peer, as, `${workflow}#$${act}${tenant === null ? '' : ` ${JSON.stringify(tenant)}`}`)
   try {
-    const old = act === 'pause' ? await untilCancelled(currentScope(), pauses.findOldReplica()) : undefined
-    if (old !== undefined) return [whyNoPauses(old.portal)]
     await untilCancelled(currentScope(), pauses[act](tenant ?? undefined, replica.receiptFor(`p${id}`)))
     return [null]
   } catch (error) {

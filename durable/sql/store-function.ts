@@ -82,7 +82,7 @@ function checkAnswer(answer: unknown, { schema, description }: StorePlace, name:
       )
     case 'no-function':
       throw new StoreFailed(
-        `the schema ${schema} in the transaction's database lacks migration 5: upgrade the replicas to 0.6.0, and run 'greenroom entities migrate' if they may not`,
+        `the schema ${schema} in the transaction's database lacks migration 5: run 'greenroom entities migrate'`,
       )
     default:
       return answer

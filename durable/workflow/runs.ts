@@ -1,6 +1,5 @@
 // A replica's part in running workflows. Only an actor that serves one loads this.
-import { warnRarely } from '../../node/actor/warn-rarely.ts'
-import { GreenroomError, showActor } from '../../node/errors/errors.ts'
+import { GreenroomError } from '../../node/errors/errors.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { choose } from '../../patterns/service/balancer.ts'
 import type { Member } from '../../patterns/service/member.ts'
@@ -19,7 +18,6 @@ import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { isSameReplica, ownReplicaId, type ReplicaId } from '../routing/replica-id.ts'
 import { pathOf, splitPath } from '../store/format.ts'
 import type { StoreSchema } from '../store/migrations.ts'
-import { isOldReplica } from '../routing/replica-release.ts'
 import { RetryLog, storeTask } from '../store/retry-log.ts'
 import type { StoreClock } from '../store/store-clock.ts'
 import type { Store, StoreWrite } from '../store/store.ts'
@@ -219,8 +217,7 @@ export class Runs implements RunHost {
     const { misfits } = run
     const { scope, drain } = this.#options.runtime
     const own = this.replica
-    const fits = (replica: ReplicaId): boolean =>
-      !misfits.some((misfit) => isSameReplica(misfit, replica)) && !this.isTooOld(kind, replica, run)
+    const fits = (replica: ReplicaId): boolean => !misfits.some((misfit) => isSameReplica(misfit, replica))
     const isAble = !scope.cancelled && !drain.hasBegun && fits(own)
     if (isAble && !prefersOwner) return own
     const able = this.#candidates(kind).filter(({ record }) => fits(record) && (isAble || record.peerId !== own.peerId))
@@ -228,14 +225,6 @@ export class Runs implements RunHost {
     // A silent replica may have code that fits the run. The sweeper must notice its return, even after a short silence.
     if (chosen === undefined && misfits.length > 0) this.#sweeper.followReplicas(kind.name)
     return chosen === undefined ? (isAble ? own : undefined) : { peerId: chosen.peerId, inc: chosen.inc }
-  }
-
-  isTooOld(kind: Kind, replica: ReplicaId, { version }: Run): boolean {
-    const member = version && this.#candidates(kind).find(({ record }) => isSameReplica(record, replica))
-    if (member === undefined || !isOldReplica(member)) return false
-    const name = showActor({ name: member.record.name, id: replica.peerId })
-    warnRarely(this, 'store', `${name} refuses the runs of ${kind.name} that use features of 0.6.0: upgrade it`)
-    return true
   }
 
   silenceOf(kind: Kind, replica: ReplicaId): number {

@@ -1,12 +1,11 @@
 import type { MeshView } from '../../kit/mesh/mesh-view.ts'
 import type { Portal } from '../../../index.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
-import { streamRetry, whyNoRetry } from '../../../durable/admin/builtins.ts'
+import { streamRetry } from '../../../durable/admin/builtins.ts'
 import { ENTITY_CALL_MS, isAnswer } from '../../../durable/kind/protocol.ts'
 import { newId } from '../../../durable/transaction/invocation.ts'
-import { type RetryAnswer, type RetryFlags, showFlags } from '../../../durable/workflow/format/retry-types.ts'
-import { askReplica, isTooOld } from '../ask-replica.ts'
-import { steerRun } from './ask-runs.ts'
+import type { RetryAnswer, RetryFlags } from '../../../durable/workflow/format/retry-types.ts'
+import { askReplica } from '../ask-replica.ts'
 
 /** Asks any replica to retry a run. A reason is not escaped yet. */
 export async function askRetry(
@@ -16,18 +15,10 @@ export async function askRetry(
   flags: RetryFlags,
 ): Promise<RetryAnswer> {
   const id = newId()
-  let asked: Portal | undefined
   const retry = async (portal: Portal): Promise<RetryAnswer> => {
-    asked = portal
     const [reply] = await Array.fromAsync(streamRetry(portal, { workflow, key, id, as: operatorName() }, flags))
     if (reply === undefined || !isAnswer(reply)) throw new Error(reply?.message ?? `${portal.name} has not answered`)
     return reply[0]
   }
-  try {
-    return await askReplica(meshView, workflow, retry, undefined, ENTITY_CALL_MS)
-  } catch (error) {
-    if (!isTooOld(error)) throw error
-    if (flags.dryRun === true || showFlags(flags) !== '') return whyNoRetry(asked!)
-    return (await steerRun(meshView, 'retry', { workflow, key })) ?? true
-  }
+  return await askReplica(meshView, workflow, retry, undefined, ENTITY_CALL_MS)
 }

@@ -4,7 +4,7 @@ import type { MeshView } from '../../kit/mesh/mesh-view.ts'
 import { visible } from '../../kit/output/text.ts'
 import type { Portal } from '../../../index.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
-import { describeError, showActor } from '../../../node/errors/errors.ts'
+import { describeError } from '../../../node/errors/errors.ts'
 import * as shape from '../../../node/input/shapes.ts'
 import { ask, askStream } from '../../../rpc/functions/define-builtin.ts'
 import {
@@ -16,7 +16,6 @@ import {
   RUN_TREE,
   RUN_TROUBLES,
   RUN_VALUES,
-  whyNoPauses,
 } from '../../../durable/admin/builtins.ts'
 import { isAnswer, LIST } from '../../../durable/kind/protocol.ts'
 import { FOLLOW, type RunStatus, STARTED_STATUSES } from '../../../durable/kind/run-state.ts'
@@ -28,7 +27,7 @@ import {
   type TreeRow,
   VALUE_LABELS,
 } from '../../../durable/workflow/format/tree-rows.ts'
-import { askReplica, isTooOld, missingRight } from '../ask-replica.ts'
+import { askReplica, missingRight } from '../ask-replica.ts'
 import type { RunQuery, RunSummary } from '../messages.ts'
 import { entityReplicas } from '../store-faults.ts'
 
@@ -126,14 +125,14 @@ export async function countRuns(meshView: MeshView, workflow: string, status: Ru
   })
 }
 
-/** Returns undefined if the replicas or the gateway have a release before 0.6.0, or if a right is missing. */
+/** Returns undefined if a right is missing. */
 export async function readQueue(meshView: MeshView, workflow: string): Promise<QueueReport | undefined> {
   try {
     return await askReplica(meshView, workflow, async (portal) =>
       read(QUEUE, await ask(portal, RUN_QUEUE, workflow), portal),
     )
   } catch (error) {
-    if (!isTooOld(error) && missingRight(error) === undefined) throw error
+    if (missingRight(error) === undefined) throw error
     return undefined
   }
 }
@@ -171,42 +170,22 @@ export async function readRunTree(
   })
 }
 
-/** Returns the values of one run's rows. @throws CommandError `NOT_EXPOSED` if the replicas are too old */
+/** Returns the values of one run's rows. */
 export async function readRunValues(
   meshView: MeshView,
   workflow: string,
   key: string,
   ids: readonly string[],
 ): Promise<RunValue[]> {
-  return await askNewReplica(meshView, workflow, async (portal) =>
+  return await askReplica(meshView, workflow, async (portal) =>
     read(VALUES, await ask(portal, RUN_VALUES, workflow, key, ids), portal),
   )
 }
 
-/** @throws as {@link readRunValues} does */
 export async function countTroubles(meshView: MeshView, workflow: string): Promise<shape.Infer<typeof TROUBLES>> {
-  return await askNewReplica(meshView, workflow, async (portal) =>
+  return await askReplica(meshView, workflow, async (portal) =>
     read(TROUBLES, await ask(portal, RUN_TROUBLES, workflow), portal),
   )
-}
-
-/** Asks for what only release 0.6.0 and later know, and names a replica if all are older. */
-async function askNewReplica<T>(
-  meshView: MeshView,
-  workflow: string,
-  request: (portal: Portal) => Promise<T>,
-): Promise<T> {
-  let asked: Portal | undefined
-  try {
-    return await askReplica(meshView, workflow, async (portal) => {
-      asked = portal
-      return await request(portal)
-    })
-  } catch (error) {
-    if (!isTooOld(error)) throw error
-    const why = `${showActor(asked!)}, or the gateway to it, runs a release before 0.6.0, which cannot show this: upgrade it`
-    throw new CommandError('NOT_EXPOSED', EXIT.failed, why)
-  }
 }
 
 /** Returns null, or why nothing was done. @param args the name and value of a signal */
@@ -228,30 +207,22 @@ export async function steerRun(
     return act === 'signal' ? 'it has ended' : 'it has ended, or was never started'
   }
   // After any other failure, the act may have taken effect.
-  return await askReplica(meshView, workflow, steer, (error) => isTooOld(error) || missingRight(error) !== undefined)
+  return await askReplica(meshView, workflow, steer, (error) => missingRight(error) !== undefined)
 }
 
-/** Returns null, or why nothing was done. It may be repeated at any replica. @param tenant null for all */
+/** Pauses or resumes. The request may be repeated at any replica. @param tenant null for all */
 export async function changePause(
   meshView: MeshView,
   act: PauseAct,
   workflow: string,
   tenant: string | null,
-): Promise<string | null> {
+): Promise<void> {
   const id = crypto.randomUUID()
-  let asked: Portal | undefined
-  const change = async (portal: Portal): Promise<string | null> => {
-    asked = portal
+  const change = async (portal: Portal): Promise<void> => {
     const [reply] = await Array.fromAsync(askStream(portal, RUN_PAUSE, act, workflow, tenant, operatorName(), id))
-    if (reply !== undefined && isAnswer(reply)) return read(shape.nullable(shape.string), reply[0], portal)
-    throw new Error(read(shape.string, reply?.message, portal))
+    if (reply === undefined || !isAnswer(reply)) throw new Error(read(shape.string, reply?.message, portal))
   }
-  try {
-    return await askReplica(meshView, workflow, change, undefined, PAUSE_MS)
-  } catch (error) {
-    if (!isTooOld(error)) throw error
-    return whyNoPauses(asked!)
-  }
+  await askReplica(meshView, workflow, change, undefined, PAUSE_MS)
 }
 
 /** Whether a key has no run. It is false if the caller lacks the right to know. */

@@ -9,6 +9,7 @@ import { currentIo } from '../../kit/io.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { hasSignals } from '../../../node/system/platform.ts'
+import { isBelowFloor, releaseTooOld } from '../../../node/system/release-floor.ts'
 import { findBootFile } from '../../../nursery/process/child-entry.ts'
 import { CHECK_VARIABLE } from '../../../durable/workflow/check/trial-channel.ts'
 import type { CheckEvent, CheckRequest } from '../../../durable/workflow/check/trial-process.ts'
@@ -16,15 +17,13 @@ import type { CheckEvent, CheckRequest } from '../../../durable/workflow/check/t
 /** Characters that `runs check` quotes of a failed program's output. @limit Internal */
 const QUOTED_OUTPUT_LENGTH = 4_000
 
-/** Returns the real path of a program that can be checked. @throws CommandError `NO_PROGRAM` */
+/** Returns the real path of a program that can be checked. @throws CommandError `NO_PROGRAM`, GreenroomError `RELEASE_TOO_OLD` */
 export function findProgram(given: string): string {
   if (statSync(given, { throwIfNoEntry: false })?.isFile() !== true)
     throw noProgram(`${resolve(given)} is not a file: give the module that declares or imports your workflows`)
   const file = realpathSync(given)
-  const version = greenroomVersionOf(file) ?? ''
-  // Releases before 0.6.0 would not stop at the call of `run`, and so would really start the program.
-  if (/^0\.[0-5]\./.test(version))
-    throw noProgram(`${file} uses greenroom ${version}, and this check needs 0.6.0: upgrade it in that project`)
+  const version = greenroomVersionOf(file)
+  if (version !== undefined && isBelowFloor(version)) throw releaseTooOld(file, version)
   return file
 }
 

@@ -11,8 +11,6 @@ import type { RunsOptions } from './declare.ts'
 const RUN_CHECK_MS = 60_000
 /** Different problems that `runs check` names for one workflow. It counts all. @limit Internal */
 const MAX_NAMED_PROBLEMS = 5
-/** A program with release 0.6.0 replays this many runs of each status. */
-const OLD_SAMPLE = 200
 
 /** One workflow, as `--json` prints it. */
 interface CheckRow {
@@ -59,15 +57,13 @@ export async function checkRuns(given: string, options: RunsOptions['check']): P
     for (const { workflow, warnings } of output.json ? [] : rows)
       for (const { key, warning } of warnings)
         output.note(visible(`warning: the run ${JSON.stringify(key)} of ${workflow} ${warning}`))
-    requireFit(rows, timeout, findings.isSample)
+    requireFit(rows, timeout)
   })
 }
 
 /** Collects what the program's process reports. */
 class Findings {
   isLoaded = false
-  /** Set if the program's release has left runs out. */
-  isSample = false
   /** By workflow. */
   readonly #rows = new Map<string, CheckRow>()
 
@@ -108,10 +104,9 @@ class Findings {
     if (isNew && row.problems.length < MAX_NAMED_PROBLEMS) row.problems.push({ key, problem })
   }
 
-  #onChecked({ workflow, hasReadAll }: Extract<CheckEvent, { type: 'checked' }>): void {
+  #onChecked({ workflow }: Extract<CheckEvent, { type: 'checked' }>): void {
     const row = this.#rows.get(workflow)!
-    if (!hasReadAll && row.replayed >= OLD_SAMPLE && row.replayed < row.open - row.stuck) this.isSample = true
-    else if (row.misfits === 0) row.verdict = 'fits'
+    if (row.misfits === 0) row.verdict = 'fits'
   }
 }
 
@@ -119,15 +114,11 @@ function emptyRow(workflow: string): CheckRow {
   return { workflow, verdict: 'incomplete', open: 0, stuck: 0, replayed: 0, misfits: 0, problems: [], warnings: [] }
 }
 
-/** @throws CommandError `RUNS_DO_NOT_FIT`, or `NO_PROGRAM` or `DEADLINE_EXCEEDED` if the check is incomplete */
-function requireFit(rows: readonly CheckRow[], timeoutMs: number, isSample: boolean): void {
+/** @throws CommandError `RUNS_DO_NOT_FIT`, or `DEADLINE_EXCEEDED` if the check is incomplete */
+function requireFit(rows: readonly CheckRow[], timeoutMs: number): void {
   const faults = rows.flatMap(describeFaults)
   if (faults.length > 0) throw new CommandError('RUNS_DO_NOT_FIT', EXIT.failed, faults.map(visible).join('\n'))
   const unfinished = rows.filter(({ verdict }) => verdict === 'incomplete').map(({ workflow }) => workflow)
-  if (isSample)
-    throw noProgram(
-      `the program's greenroom 0.6.0 has read only some runs of ${unfinished.join(', ')}: upgrade it in that project`,
-    )
   if (unfinished.length > 0)
     throw timeOver(`the check of ${unfinished.join(', ')} has not ended within ${timeoutMs} ms`)
 }

@@ -1,5 +1,4 @@
 // The subcommands that pause and resume a workflow. Each returns the exit code.
-import { CommandError, EXIT } from '../../kit/command-error.ts'
 import { readKey } from '../../kit/input/read-key.ts'
 import { withMesh } from '../../kit/mesh/with-mesh.ts'
 import { visible } from '../../kit/output/text.ts'
@@ -26,9 +25,7 @@ async function change(act: PauseAct, workflow: string, given: string | undefined
   const name = tenant === null ? visible(workflow) : `the tenant ${showKey(tenant)} of ${visible(workflow)}`
   return await withMesh(options, async (meshView, output) => {
     await requireWorkflow(meshView, workflow)
-    const refusal = await changePause(meshView, act, workflow, tenant)
-    if (refusal !== null)
-      throw new CommandError('RUN_UNCHANGED', EXIT.failed, `${name} was left as it is, because ${visible(refusal)}`)
+    await changePause(meshView, act, workflow, tenant)
     if (output.json) await output.document({ workflow, tenant, act })
     else await output.line(`${name} ${OUTCOMES[act]}`)
     // Shows what is still paused, so that the user notices a mistyped tenant.

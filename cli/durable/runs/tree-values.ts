@@ -59,7 +59,7 @@ function withOwnValues(row: TreeRow, all: readonly RunValue[]): ValuedRow {
   return values.length === 0 ? row : { ...row, values }
 }
 
-/** Whether a right is missing, the replicas are too old, or there is neither a replica nor a store. */
+/** Whether a right is missing, or there is neither a replica nor a store. */
 function isRefusal(error: unknown): boolean {
   return missingRight(error) !== undefined || error instanceof CommandError || error instanceof StoreFailed
 }

@@ -8,7 +8,6 @@ import { RUN_UNSERVED } from '../../../durable/admin/builtins.ts'
 import type { BulkStore } from '../../../durable/store/format.ts'
 import { StoredRuns } from '../../../durable/workflow/read/stored-runs.ts'
 import { countOpen, findStoredWorkflows, type WorkflowCounts } from '../../../durable/workflow/read/stored-workflows.ts'
-import { isTooOld } from '../ask-replica.ts'
 import { type EntityReplica, entityReplicas } from '../store-faults.ts'
 
 export const SERVE_IT =
@@ -54,10 +53,9 @@ export async function askForUnserved(meshView: MeshView, timeoutMs: number): Pro
     )
   const answers = await askAll([...asked.values()], read, timeoutMs)
   const found = new Map(answers.flatMap(({ value = [] }) => value).map((one) => [one.workflow, one]))
-  const gaps = unanswered(answers).map(({ actor, error, silent }) => {
-    const why = isTooOld(error) ? 'it or the gateway runs a release before 0.6.0, so upgrade it' : silent
-    return `${showRef(actor)} has not looked for runs that no actor serves: ${why}`
-  })
+  const gaps = unanswered(answers).map(
+    ({ actor, silent }) => `${showRef(actor)} has not looked for runs that no actor serves: ${silent}`,
+  )
   return { found: [...found.values()], gaps }
 }
 

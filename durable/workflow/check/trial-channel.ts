@@ -20,8 +20,8 @@ export interface ReplayedRun {
 
 export interface OfferedWorkflow {
   readonly name: string
-  /** Set if `replay` covers all open runs. Release 0.6.0 replays only a sample. */
-  readonly readsAll?: true
+  /** The last release's command takes a replay without this for a sample. */
+  readonly readsAll: true
   /** Replays open runs without effects. @param from the URLs of modules from which the store's driver is also resolved */
   replay(store: string, from: readonly string[]): AsyncIterable<ReplayedRun>
 }

@@ -23,7 +23,7 @@ export interface CheckRequest {
 export type CheckEvent =
   | { readonly type: 'loaded'; readonly workflows: readonly string[] }
   | ({ readonly type: 'replayed'; readonly workflow: string } & ReplayedRun)
-  | { readonly type: 'checked'; readonly workflow: string; readonly hasReadAll: boolean }
+  | { readonly type: 'checked'; readonly workflow: string }
   | { readonly type: 'done' }
 
 process.once('disconnect', () => process.exit(1))
@@ -41,7 +41,7 @@ async function check({ file, store, from, workflows, except }: CheckRequest): Pr
   for (const workflow of offered.keys().filter((name) => !except.includes(name))) {
     for await (const run of offered.get(workflow)!.replay(store, from))
       await report({ type: 'replayed', workflow, ...run })
-    await report({ type: 'checked', workflow, hasReadAll: offered.get(workflow)!.readsAll === true })
+    await report({ type: 'checked', workflow })
   }
   await report({ type: 'done' })
 }

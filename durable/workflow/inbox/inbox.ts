@@ -22,7 +22,7 @@ const INBOX_POLL_MS = 250
  */
 const SLOW_POLL_MS = 3
 const MAX_SLOW_POLL_PAUSE_MS = 30_000
-/** A request that a replica has seen for so long is no longer left to its key's owner, which may be frozen or too old. @limit Internal */
+/** A request that a replica has seen for so long is no longer left to its key's owner, which may be frozen. @limit Internal */
 const INBOX_TAKE_OVER_MS = 400
 /** A workflow whose oldest request stays for so long is named in a warning. @limit Internal */
 const INBOX_WARNING_MS = 30_000
@@ -125,7 +125,7 @@ export class Inbox {
     if (head.warning !== undefined || performance.now() - head.since < INBOX_WARNING_MS) return head
     head.warning =
       `transactions have made requests to the workflow ${JSON.stringify(workflow)}, which no replica takes: ` +
-      "serve it with release 0.6.0 or later. If the name is wrong, remove them with 'greenroom entities erase'"
+      "start an actor that has it in its modules. If the name is wrong, remove them with 'greenroom entities erase'"
     areaLog('store').warn(head.warning)
     return head
   }

@@ -4,7 +4,6 @@ import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { InvalidArgument, showActor } from '../../../node/errors/errors.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import type { Member } from '../../../patterns/service/member.ts'
-import { isOldReplica } from '../../routing/replica-release.ts'
 import type { Receipt } from '../../transaction/call.ts'
 import { refOf } from '../format/local-calls.ts'
 import { tenantKey } from '../format/placement.ts'
@@ -49,11 +48,6 @@ export class Pauses {
     this.stored = pauses
     this.#tenantKeys = new Set(pauses.tenants.map(tenantKey))
     this.#onChange()
-  }
-
-  /** Returns a replica of a release before 0.6.0, if there is any. Such a replica would ignore a pause. */
-  async findOldReplica(): Promise<Member | undefined> {
-    return (await this.#tell(this.#context.peers.all)).find(isOldReplica)
   }
 
   /** Pauses a tenant, or the whole workflow. @throws InvalidArgument, LimitExceeded, StoreFailed */

@@ -2,11 +2,9 @@
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { choose } from '../../../patterns/service/balancer.ts'
 import type { Member } from '../../../patterns/service/member.ts'
-import { refusesFunction } from '../../../rpc/caller/refusals.ts'
 import { ENTITY_QUEUE } from '../../kind/builtins.ts'
 import type { KindReplicas } from '../../routing/kind-replicas.ts'
 import { Outbox } from '../../routing/outbox.ts'
-import { isOldReplica, recordRelease } from '../../routing/replica-release.ts'
 import { POLLER_KEY } from '../../timers/owners.ts'
 import { type Hint, MAX_SENT_HINTS, type QueueNews } from './hints.ts'
 
@@ -42,8 +40,7 @@ class HintOutbox extends Outbox {
     try {
       await this.request(ENTITY_QUEUE, news)
     } catch (error) {
-      if (refusesFunction(error)) recordRelease(this.replica, 'before 0.6.0')
-      else if (!this.runtime.scope.cancelled) replicas.probe(this.replica)
+      if (!this.runtime.scope.cancelled) replicas.probe(this.replica)
       throw error
     }
   }
@@ -75,7 +72,7 @@ export class QueuePeers {
     return this.#options.replicas.router.members.select()
   }
 
-  /** The replicas that answer and can use their store, of any release. */
+  /** The replicas that answer and can use their store. */
   get all(): readonly Member[] {
     return this.#options.replicas.candidates('')
   }
@@ -83,7 +80,7 @@ export class QueuePeers {
   /** The replicas that can get slots. */
   get workers(): readonly Member[] {
     const { hasBegun } = this.#options.runtime.drain
-    return this.all.filter((replica) => !isOldReplica(replica) && !(hasBegun && this.isSelf(replica)))
+    return this.all.filter((replica) => !(hasBegun && this.isSelf(replica)))
   }
 
   /**
@@ -114,8 +111,6 @@ export class QueuePeers {
   }
 
   #outboxOf(replica: Member): HintOutbox {
-    const outbox = this.#outboxes.get(replica) ?? new HintOutbox(this.#options, replica)
-    this.#outboxes.set(replica, outbox)
-    return outbox
+    return this.#outboxes.getOrInsertComputed(replica, () => new HintOutbox(this.#options, replica))
   }
 }

@@ -21,7 +21,6 @@ import { QUEUE_PREFIX } from '../../kind/run-names.ts'
 import { unpackOrder } from '../../kind/start-order.ts'
 import type { Heartbeat } from '../../routing/heartbeat.ts'
 import type { KindReplicas } from '../../routing/kind-replicas.ts'
-import { isOldReplica } from '../../routing/replica-release.ts'
 import { pathOf } from '../../store/format.ts'
 import { RetryLog, storeTask } from '../../store/retry-log.ts'
 import { type QueueState, WINDOW_KEY } from '../format/queue-state.ts'
@@ -157,9 +156,7 @@ export class Queue {
 
   /** Reads the pauses if the store's change stamp has moved, and does any resync or audit that is due. @throws StoreFailed */
   async poll(stamp: string | undefined): Promise<void> {
-    const elected = this.#refreshElection()
-    // Beside replicas before 0.6.0, the dispatcher may not be the timers' poller, so nothing else notices its silence.
-    if (elected !== undefined && this.#peers.all.some(isOldReplica)) this.#peers.probe(elected)
+    this.#refreshElection()
     this.worker.prune()
     if (stamp === undefined || stamp !== this.#polledStamp) {
       await this.pauses.read()

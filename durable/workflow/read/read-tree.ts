@@ -216,8 +216,8 @@ class TreeReader {
 }
 
 /**
- * The row of a retry, in place of the failure that it has removed. The type is `omitted`, because older commands would
- * refuse a new type.
+ * The row of a retry, in place of the failure that it has removed. The type is `omitted`, because the last release's command
+ * would refuse a new type.
  */
 function rowOfRetry(depth: number, { at, flags = '' }: RetryEntry): TreeRow {
   return { depth, type: 'omitted', name: `retried${flags}`, at }

@@ -86,7 +86,7 @@ export function assignmentOf({ id, progress, wakes }: Run, driver: ReplicaId): A
 
 function checkDriver(row: RunRow, run: RunningRun): void {
   const { host, kind, self } = row
-  if (run.driver === undefined || host.isTooOld(kind, run.driver, run)) return row.wake()
+  if (run.driver === undefined) return row.wake()
   // Another replica has handed the run over, without knowing this one's limits or room.
   const isHandedOver = isDrivenBy(run, host.replica) && run.slot === undefined && !host.isActive(row.path)
   if (isHandedOver && !row.queue.worker.admit(row.path)) return row.enqueue()

@@ -29,8 +29,6 @@ export interface RunHost {
   readonly hasRequests: ((path: string) => Promise<boolean>) | undefined
   /** The replica that should drive a run, if any can. It prefers this one, unless that is stopping or `prefersOwner` is set. */
   chooseDriver(kind: Kind, key: string, run: Run, prefersOwner: boolean): ReplicaId | undefined
-  /** Whether a replica's release is known to refuse a run's row. */
-  isTooOld(kind: Kind, replica: ReplicaId, run: Run): boolean
   /** Milliseconds for which a replica seems to have been silent, or `Infinity` if it seems to have ended. */
   silenceOf(kind: Kind, replica: ReplicaId): number
   /** Asks the store whether a run's driver is lost, and if so takes the run over in a later transaction. */

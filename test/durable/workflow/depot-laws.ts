@@ -26,8 +26,7 @@ export const keysOf = (prefix: string, length: number): string[] =>
 
 /** There are several, so that each of two replicas is likely to keep a queue. */
 export const TENANTS = keysOf('tenant', 6)
-/** One tenant has more than the 128 jobs that 0.5.0 keeps in a queue's own row. */
-const EARLY_JOBS = TENANTS.flatMap((tenant, index) => keysOf(`${tenant}/early`, index === 0 ? 135 : 4))
+const EARLY_JOBS = TENANTS.flatMap((tenant, index) => keysOf(`${tenant}/early`, index === 0 ? 20 : 4))
 const LATE_JOBS = TENANTS.flatMap((tenant) => keysOf(`${tenant}/late`, 2))
 const WAITING_JOB = 'tenant0/waiting'
 const SLOTS = TENANTS.length * AT_ONCE
@@ -70,31 +69,21 @@ const ENDS: Record<Plot, { status: string; result?: unknown; steps: string[] }> 
 
 type States = Record<string, RunState<unknown>>
 
-interface OpenWork {
-  readonly resting: States
-  /** Otherwise the queue of jobs was used, and is empty. */
-  readonly hasBacklog: boolean
-}
-
 /** Leaves runs of every status and fields in the store. */
-export async function leaveOpenWork(folder: string, { hasBacklog = true } = {}): Promise<OpenWork> {
+export async function leaveOpenWork(folder: string): Promise<States> {
   await storeCrates()
   await startWaitingJob()
-  if (hasBacklog) await queueJobs(folder)
+  await queueJobs(folder)
   await openOrders()
   await makeStuck()
-  if (hasBacklog) await queueMail()
-  return { resting: await restingStates(), hasBacklog }
+  await queueMail()
+  return await restingStates()
 }
 
 /** Expects all that `leaveOpenWork` has left, lets it end, and checks the witness. */
-export async function expectWorkGoesOn(folder: string, { resting, hasBacklog }: OpenWork): Promise<void> {
+export async function expectWorkGoesOn(folder: string, resting: States): Promise<void> {
   expect(await restingStates()).toEqual(resting)
   await expectQueriesAnswer()
-  if (!hasBacklog) {
-    const second = await waitForActor('second')
-    await Promise.all([second.run(startJobs, EARLY_JOBS), queueMail()])
-  }
   await expect.poll(() => jobs.count({ where: { status: 'queued' } }), patiently).toBe(EARLY_JOBS.length - SLOTS)
   await (await waitForActor('second')).run(startJobs, LATE_JOBS)
   await jobs.get(WAITING_JOB).signal('go')
@@ -219,9 +208,6 @@ function childKey(parent: Plot, child: string): string {
 async function restingStates(): Promise<States> {
   const states: States = {}
   for (const plot of Object.keys(RESTING)) states[plot] = await orders.get(plot).read()
-  // 0.5.0 does not count children.
-  for (const state of Object.values(states))
-    Object.assign(state.waitingFor ?? {}, { started: undefined, ended: undefined })
   return states
 }
 

@@ -1,43 +1,36 @@
-// The work of fixtures/depot.ts passes between this build and the releases that have workflows.
+// The work of fixtures/depot.ts passes between this build and the last release.
 import { describe, expect, test } from 'vitest'
-import { pathOf } from '../../../durable/store/format.ts'
-import { openStore } from '../../../durable/store/open-store.ts'
-import { tenantKey } from '../../../durable/workflow/format/placement.ts'
 import { run, sleep, waitForActor } from '../../../index.ts'
 import { checkout, INSTALL_MS } from '../../support/installed.ts'
-import { oldestAndNewest, type Release, releasedBuild, releasesSince } from '../../support/released.ts'
+import { lastReleaseBuild } from '../../support/last-release.ts'
 import { expectWithinAtOnce, expectWorkGoesOn, keysOf, leaveOpenWork, TENANTS } from './depot-laws.ts'
 import { AT_ONCE, jobs, letters, LETTERS_PER_MINUTE, MESH, startJobs, startLetters } from './fixtures/depot.ts'
-import { type Builds, type Database, THIS_BUILD } from './released-builds.ts'
+import { type Builds, type Database, LAST_BUILD, THIS_BUILD } from './released-builds.ts'
 import { beginsOf, openGate, patiently, readWitness } from './witness-laws.ts'
 
 const FIXTURE = new URL('fixtures/depot.ts', import.meta.url)
 
 /** The two databases differ in how a replica stops, and in which build comes first. */
 export function describeDepotOn(database: Database, builds: Builds): void {
-  const releases = releasesSince('0.5.0')
-  describe.each(releases)('open runs, queued jobs and fields, with release %s', { timeout: INSTALL_MS }, (release) => {
-    testHandOvers(release, database, builds)
-    if (database === 'SQLite') testExport(release, builds)
+  describe('open runs, queued jobs and fields', { timeout: INSTALL_MS }, () => {
+    testHandOvers(database, builds)
+    if (database === 'SQLite') testExport(builds)
   })
-  describe.each(oldestAndNewest(releases))('a mixed mesh with release %s', { timeout: INSTALL_MS }, (release) => {
-    testSharing(release, database, builds)
-    testLimits(release, database, builds)
+  describe('a mixed mesh', { timeout: INSTALL_MS }, () => {
+    testSharing(database, builds)
+    testLimits(database, builds)
   })
 }
 
-function testHandOvers(release: Release, database: Database, { folder, newStore, startReplica }: Builds): void {
+function testHandOvers(database: Database, { folder, newStore, startReplica }: Builds): void {
   test.for([
-    [release, database, database === 'SQLite' ? 'SIGKILL' : 'SIGTERM', THIS_BUILD],
-    [THIS_BUILD, database, database === 'SQLite' ? 'SIGTERM' : 'SIGKILL', release],
+    [LAST_BUILD, database, database === 'SQLite' ? 'SIGKILL' : 'SIGTERM', THIS_BUILD],
+    [THIS_BUILD, database, database === 'SQLite' ? 'SIGTERM' : 'SIGKILL', LAST_BUILD],
   ] as const)('that %s has left in %s at %s go on in %s', async ([writer, , signal, reader], context) => {
     const store = await newStore(database, context)
-    // 0.5.0 refuses the jobs that this build has queued, and their tenants.
-    const hasBacklog = reader !== '0.5.0'
     await run(async () => {
       await using first = await startReplica('first', writer, store, FIXTURE)
-      const left = await leaveOpenWork(folder.path, { hasBacklog })
-      if (!hasBacklog && signal === 'SIGKILL') await untilForgotten(store, 'tenant0')
+      const left = await leaveOpenWork(folder.path)
       await first.stop(signal)
       await using _second = await startReplica('second', reader, store, FIXTURE)
       await expectWorkGoesOn(folder.path, left)
@@ -45,15 +38,15 @@ function testHandOvers(release: Release, database: Database, { folder, newStore,
   })
 }
 
-function testExport(release: Release, { folder, newStore, startReplica, runCommand }: Builds): void {
+function testExport({ folder, newStore, startReplica, runCommand }: Builds): void {
   test('that the release has exported go on in this build', async (context) => {
     const store = await newStore('SQLite', context)
     const imported = await newStore('PostgreSQL', context)
     await run(async () => {
-      await using first = await startReplica('first', release, store, FIXTURE)
+      await using first = await startReplica('first', LAST_BUILD, store, FIXTURE)
       const left = await leaveOpenWork(folder.path)
       await first.stop('SIGTERM')
-      await runCommand(await releasedBuild(release), 'entities', 'export', 'all.jsonl', '--store', store)
+      await runCommand(await lastReleaseBuild(), 'entities', 'export', 'all.jsonl', '--store', store)
       await runCommand(checkout, 'entities', 'import', 'all.jsonl', '--store', imported)
       await using _second = await startReplica('second', THIS_BUILD, imported, FIXTURE)
       await expectWorkGoesOn(folder.path, left)
@@ -61,9 +54,9 @@ function testExport(release: Release, { folder, newStore, startReplica, runComma
   })
 }
 
-function testSharing(release: Release, database: Database, { folder, newStore, startReplica }: Builds): void {
+function testSharing(database: Database, { folder, newStore, startReplica }: Builds): void {
   const [newcomer, resident] =
-    database === 'SQLite' ? ([release, THIS_BUILD] as const) : ([THIS_BUILD, release] as const)
+    database === 'SQLite' ? ([LAST_BUILD, THIS_BUILD] as const) : ([THIS_BUILD, LAST_BUILD] as const)
   test(`shares its runs, and goes on with its queues, when ${newcomer} joins ${resident} on ${database}`, async (context) => {
     const store = await newStore(database, context)
     await run(async () => {
@@ -78,17 +71,14 @@ function testSharing(release: Release, database: Database, { folder, newStore, s
         .filter(({ type }) => type === 'begin')
       const replicasOf = (name: string) => begun.filter(({ step }) => step === name).map(({ replica }) => replica)
       expect(new Set(replicasOf('pack'))).toEqual(new Set(['first', 'second']))
-      // 0.5.0 leaves its queues to this build. Later releases share them.
-      const ours = resident === THIS_BUILD ? 'first' : 'second'
-      const workers = release === '0.5.0' ? replicasOf('work').slice(-1) : replicasOf('work')
-      expect(new Set(workers)).toEqual(new Set(release === '0.5.0' ? [ours] : ['first', 'second']))
+      expect(new Set(replicasOf('work'))).toEqual(new Set(['first', 'second']))
     }, MESH)
   })
 }
 
-function testLimits(release: Release, database: Database, { folder, newStore, startReplica }: Builds): void {
+function testLimits(database: Database, { folder, newStore, startReplica }: Builds): void {
   const [newcomer, resident] =
-    database === 'SQLite' ? ([THIS_BUILD, release] as const) : ([release, THIS_BUILD] as const)
+    database === 'SQLite' ? ([THIS_BUILD, LAST_BUILD] as const) : ([LAST_BUILD, THIS_BUILD] as const)
   test(`keeps its limits under a stream of starts when ${newcomer} joins ${resident} on ${database}`, async (context) => {
     const store = await newStore(database, context)
     const begunJobs = () => beginsOf(folder.path, 'work').map(({ key }) => key)
@@ -127,10 +117,4 @@ async function streamJobs(replica: string, isOver: () => boolean): Promise<strin
     await sleep(50)
   }
   return keys
-}
-
-/** Waits until this build has deleted the row of an idle tenant. A planned stop does that at once. */
-async function untilForgotten(location: string, tenant: string): Promise<void> {
-  await using store = await openStore(location)
-  await expect.poll(() => store.list(pathOf('job', tenantKey(tenant))), patiently).toEqual([])
 }

@@ -6,7 +6,6 @@ import { openTestMesh, type TestActor } from '../../../testing/index.ts'
 import { canMount } from '../../discovery/rendezvous/support/small-disk.ts'
 import { seeded, shuffled, wholeBetween } from '../../simulator/rng.ts'
 import { startPostgres, whyNoPostgres } from '../../support/postgres.ts'
-import type { Release } from '../../support/released.ts'
 import { smallDisk } from '../../support/small-disk.ts'
 import { within } from '../../support/within.ts'
 import { UnreliableStore } from '../bank/fixtures/unreliable-store.ts'
@@ -29,8 +28,6 @@ interface Play {
   readonly faults: readonly Fault[]
   /** Default: light. */
   readonly load?: keyof typeof LOADS
-  /** Of the replicas. The caller is always this build. */
-  readonly release?: Release
 }
 
 /** Kills, drains and restarts in a test mesh, on a store that loses commits and answers, and applies some late. */
@@ -75,10 +72,7 @@ export function whyNotPlayable(faults: readonly Fault[]): string | undefined {
 }
 
 /** Faults of real processes, of their links and of PostgreSQL. */
-export async function treesInProcesses(
-  folder: string,
-  { seed, faults, load = 'light', release }: Play,
-): Promise<Breaches> {
+export async function treesInProcesses(folder: string, { seed, faults, load = 'light' }: Play): Promise<Breaches> {
   withoutAudits()
   const parentFolder = faults.includes('a full disk') ? smallDisk('512m', '755') : undefined
   await using postgres = await startPostgres({
@@ -87,31 +81,28 @@ export async function treesInProcesses(
   })
   await using _caller = await joinMesh({ mesh: MESH, name: 'caller', profile: 'lan', logLevel: 'silent' })
   const tree = declareTree(0, () => {})
-  const trees = new Trees(tree, seed, LOADS[load].stepMs, release === undefined)
-  await using site = new TreeSite(trees, postgres, folder, release)
+  const trees = new Trees(tree, seed, LOADS[load].stepMs)
+  await using site = new TreeSite(trees, postgres, folder)
   await Promise.all(Array.from({ length: REPLICAS }, () => site.start()))
   const queues = declareJobs(() => {})
-  const jobs =
-    release === undefined
-      ? new Jobs(
-          queues,
-          seed,
-          (type) => site.mark(type, [{ name: 'caller' }]),
-          () => site.postgres,
-        )
-      : undefined
+  const jobs = new Jobs(
+    queues,
+    seed,
+    (type) => site.mark(type, [{ name: 'caller' }]),
+    () => site.postgres,
+  )
   const applying = applyFaults(trees, jobs, seed, faults, (fault, at) => FAULTS[fault](site, site.replicas[at]!))
-  const running = Promise.all([trees.run(LOADS[load].atOnce), jobs?.run()])
+  const running = Promise.all([trees.run(LOADS[load].atOnce), jobs.run()])
   await Promise.all([running, applying.then(() => within('the last trees and jobs', running, PATIENCE_MS))])
   const history = await trees.history()
   await Promise.all(site.replicas.map((replica) => site.stop(replica, 'SIGTERM')))
-  return breachesOf({ ...history, events: site.events(), misordered: jobs?.requests.misordered })
+  return breachesOf({ ...history, events: site.events(), misordered: jobs.requests.misordered })
 }
 
 /** Applies each fault to a random replica, while a tenant is paused. Some trees end in between. It then stops the work. */
 async function applyFaults<Name extends string>(
   trees: Trees,
-  jobs: Jobs | undefined,
+  jobs: Jobs,
   seed: number,
   faults: readonly Name[],
   apply: (fault: Name, at: number) => Promise<void>,
@@ -120,12 +111,12 @@ async function applyFaults<Name extends string>(
   try {
     for (const [index, fault] of shuffled(random, faults).entries()) {
       await trees.untilEnded(2)
-      if (index === 0) await jobs?.pause()
+      if (index === 0) await jobs.pause()
       await apply(fault, wholeBetween(random, 0, REPLICAS - 1))
     }
-    await jobs?.resume()
+    await jobs.resume()
   } finally {
     trees.stop()
-    jobs?.stop()
+    jobs.stop()
   }
 }

@@ -6,7 +6,6 @@ import { searchSeeds } from '../../support/seeds.ts'
 import { treesInMesh, treesInProcesses, whyNotPlayable } from './fault-laws.ts'
 import { bundledPlay, compareWithPlainCode } from './plain-code.ts'
 import { type Fault, FAULTS } from './tree-faults.ts'
-import type { Law } from './tree-laws.ts'
 
 const folder = useRuntimeDir()
 const options = { timeout: deadline(900_000) }
@@ -27,17 +26,6 @@ test.skipIf(whyNotPlayable(ALL_FAULTS)).each(searchSeeds(2))(
     expect(await treesInProcesses(folder.path, { seed, faults: ALL_FAULTS, load: 'heavy' })).toEqual({})
   },
 )
-
-test.skipIf(whyNotPlayable(ALL_FAULTS)).each<[Fault, Law]>([
-  ['a broken link to the store', 'a finished step never begins again'],
-  ['a split', 'no step of a healthy replica begins twice'],
-  ['a start during a silence', 'no step of a healthy replica begins twice'],
-  ['a failover', 'a fault uses no attempt and runs no catch'],
-  ['a full disk', 'a fault uses no attempt and runs no catch'],
-])('the checker finds that 0.5.0, under %s, breaks the law that %s', options, async (fault, law) => {
-  const breaches = await treesInProcesses(folder.path, { seed: 1, faults: [fault], release: '0.5.0' })
-  expect(Object.keys(breaches)).toContain(law)
-})
 
 test.each(searchSeeds(2))(
   'a failure that stops plain code stops a run within one wave, with seed %i',

@@ -34,7 +34,7 @@ test('a filter that a slip would widen is refused by callers and pages, and chan
     await expect(act(() => approval.erase(slip as never))).rejects.toThrow(InvalidArgument)
   await act(() => until(approval.get('acme/1'), 'waiting'))
 
-  // Release 0.5.0 sends this.
+  // A caller may send an undefined prefix.
   const sent = { prefix: undefined, where: { status: 'waiting' }, count: true }
   expect(
     await act(async () => await Array.fromAsync((await waitForActor('a')).stream('approval#$list', sent))),

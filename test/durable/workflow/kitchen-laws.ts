@@ -11,8 +11,6 @@ type End = [run: WorkflowRun, state: object, steps: string[]]
 
 interface Kitchen {
   readonly folder: string
-  /** The releases leave those of this build to newer replicas. */
-  readonly hasGroups: boolean
   /** A connection to the store's database, if that is PostgreSQL. */
   readonly sql: pg.Client | undefined
 }
@@ -50,16 +48,14 @@ const ENDS_OF_TRANSACTIONS: End[] = [
 ]
 
 /** Returns the states that must stay as they are until the test acts. */
-export async function leaveOpenWork({ hasGroups, folder, sql }: Kitchen): Promise<unknown> {
+export async function leaveOpenWork({ folder, sql }: Kitchen): Promise<unknown> {
   await sql?.query('create table public.bills (meal text, writer text)')
   const first = await waitForActor('first')
-  await first.run(startWork, ['restarted', ...(hasGroups ? ['group', 'settledGroup', 'failedGroup'] : [])])
-  if (hasGroups) {
-    // A run shows its running step after a second, by when the others of its group are stored.
-    await untilState(meals.get('group'), { runningStep: 'cook', lastStep: 'cook' })
-    await untilState(meals.get('settledGroup'), { runningStep: 'cook' })
-    await untilState(meals.get('failedGroup'), { status: 'failed' })
-  }
+  await first.run(startWork, ['restarted', 'group', 'settledGroup', 'failedGroup'])
+  // A run shows its running step after a second, by when the others of its group are stored.
+  await untilState(meals.get('group'), { runningStep: 'cook', lastStep: 'cook' })
+  await untilState(meals.get('settledGroup'), { runningStep: 'cook' })
+  await untilState(meals.get('failedGroup'), { status: 'failed' })
   await untilState(meals.get('restarted'), { shown: 1, runningStep: 'round' })
   await untilState(tickets.get('succeeded'), { runningStep: 'serve old' })
   await untilState(tickets.get('tomorrow'), DELAYED)
@@ -74,7 +70,7 @@ export async function leaveOpenWork({ hasGroups, folder, sql }: Kitchen): Promis
 }
 
 /** Expects all that `leaveOpenWork` and the client have left, lets it end, and checks the witness. */
-export async function expectWorkGoesOn({ hasGroups, folder, sql }: Kitchen, resting: unknown): Promise<void> {
+export async function expectWorkGoesOn({ folder, sql }: Kitchen, resting: unknown): Promise<void> {
   await untilState(tickets.get('stored'), DELAYED)
   await tables.get('open').start('open')
   await untilState(tables.get('open'), { status: 'done' })
@@ -85,15 +81,15 @@ export async function expectWorkGoesOn({ hasGroups, folder, sql }: Kitchen, rest
 
   await tables.resume('closed')
   await dishes.resume()
-  if (hasGroups) await meals.get('failedGroup').retry()
+  await meals.get('failedGroup').retry()
   await tickets.get('tomorrow').with({ replace: true }).start('new', 1)
   await tickets.get('stored').with({ replace: true }).start('new', 0)
-  const ends = [...ENDS, ...(hasGroups ? ENDS_OF_GROUPS : []), ...(sql ? ENDS_OF_TRANSACTIONS : [])]
+  const ends = [...ENDS, ...ENDS_OF_GROUPS, ...(sql ? ENDS_OF_TRANSACTIONS : [])]
   for (const [one, state] of ends) await untilState(one, state)
 
   const events = readWitness(folder)
   expectEachStepOnce(events, ends)
-  expectOneIdForEachStep(events, hasGroups ? [{ key: 'settledGroup', step: 'burn' }] : [])
+  expectOneIdForEachStep(events, [{ key: 'settledGroup', step: 'burn' }])
   await expectNotEarly(events)
   if (sql !== undefined) await expectTransactionsSettled(sql)
 }

@@ -1,44 +1,39 @@
-// The work of fixtures/kitchen.ts passes between this build and the releases since 0.6.0.
+// The work of fixtures/kitchen.ts passes between this build and the last release.
 import { fileURLToPath } from 'node:url'
 import pg from 'pg'
 import { describe, expect, test, type TestContext, vi } from 'vitest'
 import { run } from '../../../index.ts'
 import { checkout, INSTALL_MS } from '../../support/installed.ts'
-import { oldestAndNewest, type Release, releasedBuild, releasesSince } from '../../support/released.ts'
+import { lastReleaseBuild } from '../../support/last-release.ts'
 import { MESH } from './fixtures/kitchen.ts'
 import { expectRequestsWait, expectWorkGoesOn, leaveOpenWork } from './kitchen-laws.ts'
-import { type Build, type Builds, type Database, THIS_BUILD } from './released-builds.ts'
+import { type Build, type Builds, type Database, LAST_BUILD, THIS_BUILD } from './released-builds.ts'
 import { beginsOf } from './witness-laws.ts'
 
 const FIXTURE = new URL('fixtures/kitchen.ts', import.meta.url)
 
 /** Only PostgreSQL has the requests of transactions, and `once`. */
 export function describeKitchenOn(database: Database, builds: Builds): void {
-  const releases = releasesSince('0.6.0')
-  describe.each(releases)(
-    'groups, restarts, pauses, delayed starts, requests and once, with release %s',
-    { timeout: INSTALL_MS },
-    (release) => {
-      testHandOvers(release, database, builds)
-      if (oldestAndNewest(releases).includes(release)) testSharing(release, database, builds)
-    },
-  )
+  describe('groups, restarts, pauses, delayed starts, requests and once', { timeout: INSTALL_MS }, () => {
+    testHandOvers(database, builds)
+    testSharing(database, builds)
+  })
 }
 
 /** The export is restored into its own database, where the application's rows are. */
 export function describeKitchenExports(builds: Builds): void {
-  test.for(releasesSince('0.6.0'))(
-    'groups, restarts, pauses, delayed starts, requests and once that %s has exported go on in this build',
+  test(
+    'groups, restarts, pauses, delayed starts, requests and once that the last release has exported go on in this build',
     { timeout: INSTALL_MS },
-    async (release, context) => {
-      await using kitchen = await newKitchen('PostgreSQL', release, builds, context)
+    async (context) => {
+      await using kitchen = await newKitchen('PostgreSQL', builds, context)
       const { store } = kitchen
       await run(async () => {
-        await using first = await builds.startReplica('first', release, store, FIXTURE)
+        await using first = await builds.startReplica('first', LAST_BUILD, store, FIXTURE)
         const resting = await leaveOpenWork(kitchen)
         await first.stop('SIGTERM')
-        await runClient(release, store, builds)
-        await builds.runCommand(await releasedBuild(release), 'entities', 'export', 'all.jsonl', '--store', store)
+        await runClient(LAST_BUILD, store, builds)
+        await builds.runCommand(await lastReleaseBuild(), 'entities', 'export', 'all.jsonl', '--store', store)
         await kitchen.sql!.query('drop schema greenroom cascade')
         await builds.runCommand(checkout, 'entities', 'import', 'all.jsonl', '--store', store)
         await expectRequestsWait(kitchen)
@@ -49,12 +44,12 @@ export function describeKitchenExports(builds: Builds): void {
   )
 }
 
-function testHandOvers(release: Release, database: Database, builds: Builds): void {
+function testHandOvers(database: Database, builds: Builds): void {
   test.for([
-    [release, database, database === 'SQLite' ? 'SIGTERM' : 'SIGKILL', THIS_BUILD],
-    [THIS_BUILD, database, database === 'SQLite' ? 'SIGKILL' : 'SIGTERM', release],
+    [LAST_BUILD, database, database === 'SQLite' ? 'SIGTERM' : 'SIGKILL', THIS_BUILD],
+    [THIS_BUILD, database, database === 'SQLite' ? 'SIGKILL' : 'SIGTERM', LAST_BUILD],
   ] as const)('that %s has left in %s at %s go on in %s', async ([writer, , signal, reader], context) => {
-    await using kitchen = await newKitchen(database, writer, builds, context)
+    await using kitchen = await newKitchen(database, builds, context)
     const { store } = kitchen
     await run(async () => {
       await using first = await builds.startReplica('first', writer, store, FIXTURE)
@@ -68,17 +63,17 @@ function testHandOvers(release: Release, database: Database, builds: Builds): vo
   })
 }
 
-function testSharing(release: Release, database: Database, builds: Builds): void {
+function testSharing(database: Database, builds: Builds): void {
   const [newcomer, resident] =
-    database === 'SQLite' ? ([release, THIS_BUILD] as const) : ([THIS_BUILD, release] as const)
+    database === 'SQLite' ? ([LAST_BUILD, THIS_BUILD] as const) : ([THIS_BUILD, LAST_BUILD] as const)
   test(`go on in both builds when ${newcomer} joins ${resident} on ${database}`, async (context) => {
-    await using kitchen = await newKitchen(database, resident, builds, context)
+    await using kitchen = await newKitchen(database, builds, context)
     const { store } = kitchen
     await run(async () => {
       await using _first = await builds.startReplica('first', resident, store, FIXTURE)
       const resting = await leaveOpenWork(kitchen)
       await using _second = await builds.startReplica('second', newcomer, store, FIXTURE)
-      await runClient(release, store, builds)
+      await runClient(LAST_BUILD, store, builds)
       await expectWorkGoesOn(kitchen, resting)
       const washers = beginsOf(kitchen.folder, 'wash').map(({ replica }) => replica)
       expect(new Set(washers)).toEqual(new Set(['first', 'second']))
@@ -86,7 +81,7 @@ function testSharing(release: Release, database: Database, builds: Builds): void
   })
 }
 
-async function newKitchen(database: Database, writer: Build, { folder, newStore }: Builds, context: TestContext) {
+async function newKitchen(database: Database, { folder, newStore }: Builds, context: TestContext) {
   vi.stubEnv('PG_DRIVER', fileURLToPath(import.meta.resolve('pg')))
   const store = await newStore(database, context)
   const sql = database === 'PostgreSQL' ? new pg.Client(store) : undefined
@@ -95,7 +90,6 @@ async function newKitchen(database: Database, writer: Build, { folder, newStore 
     store,
     folder: folder.path,
     sql,
-    hasGroups: writer !== THIS_BUILD,
     [Symbol.asyncDispose]: async () => await sql?.end(),
   }
 }

@@ -1,16 +1,17 @@
-// Stores, replicas and commands for the tests in which this build meets a release.
+// Stores, replicas and commands for the tests in which this build meets the last release.
 import { join } from 'node:path'
 import { afterAll, beforeAll, type TestContext } from 'vitest'
 import { waitForActor } from '../../../index.ts'
 import { execute } from '../../support/installed.ts'
+import { lastReleaseFixture } from '../../support/last-release.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
 import { type Program, startProgram } from '../../support/program.ts'
-import { type Release, releasedFixture } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
 export const THIS_BUILD = 'this build'
+export const LAST_BUILD = 'the last release'
 
-export type Build = Release | typeof THIS_BUILD
+export type Build = typeof LAST_BUILD | typeof THIS_BUILD
 export type Database = 'SQLite' | 'PostgreSQL'
 export type Builds = ReturnType<typeof useBuilds>
 
@@ -34,7 +35,7 @@ export function useBuilds() {
   }
 
   async function startFixture(name: string, build: Build, store: string, fixture: URL): Promise<Program> {
-    const file = build === THIS_BUILD ? fixture : await releasedFixture(fixture, build, ['witness.ts', 'programs.ts'])
+    const file = build === THIS_BUILD ? fixture : await lastReleaseFixture(fixture, ['witness.ts', 'programs.ts'])
     return await startProgram(file, { args: [name, store, folder.path], fromModules: build !== THIS_BUILD })
   }
 

@@ -74,7 +74,7 @@ test('runs check fails if the program lacks a workflow with open runs, unless --
   expect((await check(0, file, '--except', 'order')).rows).toMatchObject([{ workflow: 'purchase' }])
 })
 
-test('runs check passes no program that is missing, exits, never loads, or has greenroom 0.5.0', async () => {
+test('runs check passes no program that is missing, exits, never loads, or has a greenroom below the floor', async () => {
   const { shop, check } = await withOpenRuns()
   expect((await check(2, shop.file)).error).toMatchObject({ code: 'NO_PROGRAM' })
   writeFileSync(shop.file, "console.error('no API_KEY'); process.exit(0)")
@@ -87,7 +87,7 @@ test('runs check passes no program that is missing, exits, never loads, or has g
 
   const old = join(folder.path, 'old')
   mkdirSync(join(old, 'node_modules/greenroom'), { recursive: true })
-  writeFileSync(join(old, 'node_modules/greenroom/package.json'), '{ "version": "0.5.0" }')
+  writeFileSync(join(old, 'node_modules/greenroom/package.json'), '{ "version": "0.7.0" }')
   writeFileSync(join(old, 'main.js'), '')
-  expect((await check(2, join(old, 'main.js'))).error).toMatchObject({ message: expect.stringContaining('0.5.0') })
+  expect((await check(1, join(old, 'main.js'))).error).toMatchObject({ code: 'RELEASE_TOO_OLD' })
 })

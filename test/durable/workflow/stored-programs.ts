@@ -1,13 +1,12 @@
-// A release stores random programs, and is killed. This build must replay them with the same events, and finish them.
+// The last release stores random programs, and is killed. This build must replay them with the same events, and finish them.
 import { expect } from 'vitest'
 import { run, type RunState, waitForActor } from '../../../index.ts'
 import { type Rng, wholeBetween } from '../../simulator/rng.ts'
 import { eventually } from '../../support/eventually.ts'
 import type { Program } from '../../support/program.ts'
-import type { Release } from '../../support/released.ts'
 import { program, type ProgramEvent } from './fixtures/stored-programs.ts'
 import { randomPart, WITH_RACES } from './random-programs.ts'
-import { type Build, type Builds, THIS_BUILD } from './released-builds.ts'
+import { type Build, type Builds, LAST_BUILD, THIS_BUILD } from './released-builds.ts'
 import { range } from './support.ts'
 
 const FIXTURE = new URL('fixtures/stored-programs.ts', import.meta.url)
@@ -24,7 +23,6 @@ interface Tally {
 export async function replayStoredPrograms(
   { startFixture }: Builds,
   store: string,
-  release: Release,
   random: Rng,
   count: number,
 ): Promise<Tally> {
@@ -40,7 +38,7 @@ export async function replayStoredPrograms(
     return replica
   }
   const play = async (): Promise<Tally> => {
-    await using old = await start('old', release)
+    await using old = await start('old', LAST_BUILD)
     const before = new Map<string, RunState>()
     for (const { key, part, hangsAt } of plans) await program.get(key).start(part, hangsAt)
     for (const { key } of plans) {

@@ -4,27 +4,24 @@ import { type Operation, placeInGroup, type Plan, type Step } from './fixtures/t
 
 export const FAILED = Symbol('failed')
 
-/** @param isCurrent false leaves out what release 0.5.0 lacks */
-export function randomPlan(random: Rng, depth: number, mayRace: boolean, stepMs: number, isCurrent: boolean): Plan {
+export function randomPlan(random: Rng, depth: number, mayRace: boolean, stepMs: number): Plan {
   return Array.from({ length: wholeBetween(random, 1, 3) }, (): Operation => {
     const choice = random()
     if (choice < 0.15) return { type: 'sleep', ms: wholeBetween(random, 0, 2 * stepMs) }
     if (choice < 0.25) return { type: 'receive' }
     const several = <T>(make: (at: number) => T) =>
       Array.from({ length: wholeBetween(random, 1, 3) }, (_, at) => make(at))
-    if (isCurrent && choice < 0.35)
-      return { type: 'group', branches: several(() => several(() => randomStep(random, stepMs))) }
-    if (isCurrent && choice < 0.43)
-      return { type: 'restart', notes: several((at) => `${at}`.padEnd(random() < 0.3 ? 1_500 : 0)) }
+    if (choice < 0.35) return { type: 'group', branches: several(() => several(() => randomStep(random, stepMs))) }
+    if (choice < 0.43) return { type: 'restart', notes: several((at) => `${at}`.padEnd(random() < 0.3 ? 1_500 : 0)) }
     if (choice < 0.65 || depth === 0) return { type: 'step', ...randomStep(random, stepMs) }
     const races = [{}, { first: true }, { timeoutMs: wholeBetween(random, 1, 10 * stepMs) }]
     return {
       type: 'nursery',
       children: Array.from({ length: wholeBetween(random, 1, 3) }, () =>
-        randomPlan(random, depth - 1, mayRace, stepMs, isCurrent),
+        randomPlan(random, depth - 1, mayRace, stepMs),
       ),
       options: {
-        ...(isCurrent && random() < 0.3 && { settle: true }),
+        ...(random() < 0.3 && { settle: true }),
         ...(random() < 0.3 && { atOnce: 1 }),
         ...(mayRace && races[wholeBetween(random, 0, 2)]),
       },

@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { eventually } from '../../support/eventually.ts'
 import type { Postgres } from '../../support/postgres.ts'
 import { type Program, startProgram } from '../../support/program.ts'
-import { type Release, releasedFixture } from '../../support/released.ts'
 import { startTcpProxy, type TcpProxy } from '../../support/tcp-proxy.ts'
 import { within } from '../../support/within.ts'
 import { type Plan, resultText } from './fixtures/tree.ts'
@@ -40,20 +39,17 @@ export class TreeSite implements AsyncDisposable {
   postgres: Postgres
   readonly #folder: string
   readonly #witness: string
-  readonly #release: Release | undefined
   readonly #resources = new AsyncDisposableStack()
   readonly #reader: number
   readonly #events: TreeEvent[] = []
   #partialLine = ''
   #loaded = 0
 
-  /** @param release of the replicas; default this build */
-  constructor(trees: Trees, postgres: Postgres, folder: string, release?: Release) {
+  constructor(trees: Trees, postgres: Postgres, folder: string) {
     this.trees = trees
     this.postgres = postgres
     this.#folder = folder
     this.#witness = join(folder, 'events.jsonl')
-    this.#release = release
     this.#reader = this.#resources.adopt(openSync(this.#witness, 'w+'), closeSync)
   }
 
@@ -73,13 +69,9 @@ export class TreeSite implements AsyncDisposable {
   /** Starts a replica's process, which waits for `join`. */
   async load(): Promise<Replica> {
     const name = `replica ${this.#loaded++}`
-    const release = this.#release
-    const file = release
-      ? await releasedFixture(REPLICA, release, ['tree.ts', 'tree-sockets.ts', 'limited-jobs.ts'])
-      : REPLICA
     const link = this.#resources.use(await startTcpProxy(this.postgres.port))
-    const args = [MESH, name, `${this.version}`, this.#witness, link.through(this.postgres.url)].concat(release ?? [])
-    const program = this.#resources.use(await startProgram(file, { args, fromModules: release !== undefined }))
+    const args = [MESH, name, `${this.version}`, this.#witness, link.through(this.postgres.url)]
+    const program = this.#resources.use(await startProgram(REPLICA, { args }))
     await program.waitForLine('loaded', 30_000)
     return { name, program, link }
   }

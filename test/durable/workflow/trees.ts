@@ -16,15 +16,13 @@ export class Trees {
   readonly #random: Rng
   readonly #stepMs: number
   /** Whether the replicas are of this build. */
-  readonly #isCurrent: boolean
   readonly #roots: Root[] = []
   readonly #answers: Promise<Answer>[] = []
   #grown = 0
   #isStopping = false
   #ended = 0
 
-  constructor(tree: Workflow<[string, Plan], unknown[]>, seed: number, stepMs: number, isCurrent = true) {
-    this.#isCurrent = isCurrent
+  constructor(tree: Workflow<[string, Plan], unknown[]>, seed: number, stepMs: number) {
     this.#tree = tree
     this.#random = seeded(seed)
     this.#stepMs = stepMs
@@ -79,7 +77,7 @@ export class Trees {
       const hasRace = random() < 0.5
       const cancelAfterMs = hasRace && random() < 0.6 ? wholeBetween(random, 0, 10 * this.#stepMs) : undefined
       const key = `${this.#grown++}`
-      const plan = randomPlan(random, 2, hasRace, this.#stepMs, this.#isCurrent)
+      const plan = randomPlan(random, 2, hasRace, this.#stepMs)
       await this.#start({ key, tenant: `tenant ${Number(key) % 2}`, plan, hasRace })
       if (cancelAfterMs !== undefined) {
         await sleep(cancelAfterMs)

@@ -143,7 +143,9 @@ test('a user cannot pause a workflow, even if allow lets everything through', as
   const { mesh } = await serve([agent])
   await using service = await openService(mesh, { authenticate })
   using page = await service.join('ada')
-  const pausing = Array.fromAsync(page.portal('a').stream('greenroom#runPause', 'pause', 'agent', null))
+  const pausing = Array.fromAsync(
+    page.portal('a').stream('greenroom#runPause', 'pause', 'agent', null, undefined, 'id'),
+  )
   expect(await failureOf(pausing)).toMatchObject({ code: 'NOT_GRANTED' })
   await page.workflow('agent', 'ada/1').start('why?')
   await held.untilArrived()
