@@ -2,6 +2,7 @@
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { rolldown } from 'rolldown'
+import { forSafari, SAFARI } from './bundle/for-safari.ts'
 import { licenceNotices } from './bundle/licence-notices.ts'
 
 const root = join(import.meta.dirname, '..')
@@ -15,6 +16,8 @@ export async function buildDashboardPage(): Promise<Map<string, string>> {
   await using bundle = await rolldown({
     input: join(page, 'main.tsx'),
     platform: 'browser',
+    plugins: [forSafari],
+    transform: { target: SAFARI },
     tsconfig: join(page, 'tsconfig.json'),
   })
   const [script] = (await bundle.generate({ format: 'esm', minify: true })).output

@@ -5,6 +5,7 @@ import { type Plugin, rolldown } from 'rolldown'
 import { transformSync } from 'rolldown/utils'
 import { process as pageProcess } from '../web/shims/globals.ts'
 import { types } from '../web/shims/util.ts'
+import { forSafari, SAFARI } from './bundle/for-safari.ts'
 import { packageList } from './bundle/package-list.ts'
 import { root } from './run-command.ts'
 
@@ -30,7 +31,7 @@ const REPLACED = new Map([
   [join(root, 'rpc/codec/record-walks.ts'), shim('absent')],
   [join(root, 'rpc/stats/stats.ts'), shim('stats')],
 ])
-const GLOBALS = ['Buffer', 'process', 'setTimeout', 'clearTimeout', 'setImmediate', 'queueMicrotask']
+const GLOBALS = ['Buffer', 'Float16Array', 'process', 'setTimeout', 'clearTimeout', 'setImmediate', 'queueMicrotask']
 
 const forBrowsers: Plugin = {
   name: 'for-browsers',
@@ -61,11 +62,11 @@ export async function writeWebBundle(to: string): Promise<void> {
   const bundle = await rolldown({
     input: join(root, 'web', 'index.ts'),
     platform: 'browser',
-    plugins: [forBrowsers, packageList()],
+    plugins: [forBrowsers, forSafari, packageList()],
     // A page calls only a few of the built-ins that its modules define.
     treeshake: { manualPureFunctions: ['defineBuiltin', 'unchecked', 'returns'] },
     transform: {
-      target: 'es2023',
+      target: SAFARI,
       // The symbols that compilers use for `using` where a browser has none.
       define: Object.fromEntries(
         ['dispose', 'asyncDispose'].map((name) => [

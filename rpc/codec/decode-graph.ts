@@ -146,25 +146,13 @@ function shell(node: unknown): unknown {
     case NODE.utf16:
       return Buffer.from(bytesOf(node)).toString('utf16le')
     case NODE.float16:
-      return float16Array(new Uint8Array(bytesOf(node)).buffer)
+      return new Float16Array(new Uint8Array(bytesOf(node)).buffer)
     case NODE.boxed:
     case NODE.regExp:
       return undefined
     default:
       throw wrong()
   }
-}
-
-/** Node 22 has no Float16Array. A Float32Array holds the same numbers exactly. */
-function float16Array(buffer: ArrayBuffer): ArrayBufferView {
-  if (typeof Float16Array !== 'undefined') return new Float16Array(buffer)
-  return Float32Array.from(new Uint16Array(buffer), (bits) => {
-    const sign = bits & 0x8000 ? -1 : 1
-    const exponent = (bits >> 10) & 0x1f
-    const fraction = (bits & 0x3ff) / 0x400
-    if (exponent === 0x1f) return fraction === 0 ? sign * Infinity : NaN
-    return sign * (exponent === 0 ? fraction * 2 ** -14 : (1 + fraction) * 2 ** (exponent - 15))
-  })
 }
 
 function bytesOf(node: readonly unknown[]): Uint8Array<ArrayBuffer> {

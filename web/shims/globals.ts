@@ -1,5 +1,6 @@
 // Node's globals. The bundle imports them into greenroom's own modules, so the page's globals stay as they are.
 export { Buffer } from 'buffer/index.js'
+export { Float16Array } from './float16.ts'
 
 class AssertionError extends Error {}
 

@@ -77,11 +77,16 @@ function removeWhatSafariLacks(): void {
     [Uint8Array.prototype, ['toHex', 'toBase64', 'setFromHex', 'setFromBase64']],
     [Uint8Array, ['fromHex', 'fromBase64']],
     [Map.prototype, ['getOrInsert', 'getOrInsertComputed']],
+    [WeakMap.prototype, ['getOrInsert', 'getOrInsertComputed']],
+    [Math, ['sumPrecise', 'f16round']],
     [URL, ['parse']],
     [Promise, ['try']],
     [Error, ['isError']],
     [RegExp, ['escape']],
-    [globalThis, ['Iterator', 'Float16Array', 'DisposableStack', 'AsyncDisposableStack', 'SuppressedError']],
+    [
+      globalThis,
+      ['Iterator', 'Float16Array', 'DisposableStack', 'AsyncDisposableStack', 'SuppressedError', 'Temporal'],
+    ],
   ]
   for (const [owner, names] of lacking) for (const name of names) Reflect.deleteProperty(owner, name)
 }
