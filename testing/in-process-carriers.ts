@@ -2,7 +2,7 @@ import { Cancelled, describeError } from '../node/errors/errors.ts'
 import type { Network } from '../node/network/network.ts'
 import { areaLog } from '../node/actor/log.ts'
 import { MeshSecrets } from '../node/network/security/mesh-secrets.ts'
-import { currentScope, machineOf, type SimulatedMachine } from '../node/scopes/cancel-scope.ts'
+import { BASE_SCOPE, type CancelScope, currentScope, inherited } from '../node/scopes/cancel-scope.ts'
 import { decode } from '../rpc/codec/codec.ts'
 import { encodeFailure } from '../rpc/codec/error-codec.ts'
 import { importModules } from '../startup/child/import-module.ts'
@@ -26,7 +26,7 @@ export class InProcessCarriers implements CarrierStarter {
   /** The actor whose children these are, once it has started. */
   parent: ActorRuntime | undefined
   /** A hosting root gets its orders outside any scope, and its children must still run on its machine. */
-  readonly machine: SimulatedMachine | undefined = machineOf()
+  readonly machineScope: CancelScope | undefined = inherited(BASE_SCOPE)
   readonly #started = new Set<Carrier>()
 
   start(_method: StartMethod, _options: unknown, events: CarrierEvents): Carrier {
@@ -72,7 +72,7 @@ class InProcessCarrier implements Carrier {
   }
 
   send(message: ParentMessage): void {
-    const scope = this.#carriers.machine?.scope ?? currentScope()
+    const scope = this.#carriers.machineScope ?? currentScope()
     if (message.type === 'boot') this.#boot = scope.run(async () => await this.#start(message))
     else if (message.type === 'cancel') void this.#end(new Cancelled(message.by, message.why))
     else if (message.type === 'access') void this.#boot?.then(() => this.#runtime?.applyAccess(message))

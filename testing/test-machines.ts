@@ -7,7 +7,8 @@ import type { Ledger } from '../discovery/admission/ledger.ts'
 import { foundMembership, readMembership } from '../discovery/admission/membership.ts'
 import { meshPaths } from '../discovery/admission/mesh-paths.ts'
 import { GreenroomError } from '../node/errors/errors.ts'
-import { type SimulatedMachine, simulateMachine } from '../node/scopes/cancel-scope.ts'
+import { SCOPE_VARIABLES } from '../node/input/environment.ts'
+import { BASE_SCOPE, CancelScope } from '../node/scopes/cancel-scope.ts'
 import type { RootConfig } from '../startup/root/root-config.ts'
 import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
 
@@ -21,7 +22,10 @@ const HIDDEN_VARIABLES = {
   GREENROOM_STORE: '',
 }
 
-export interface TestMachine extends SimulatedMachine {
+/** A simulated machine. Code in its scope, and the actors that such code starts, see its environment variables. */
+export interface TestMachine {
+  /** Never cancelled. */
+  readonly scope: CancelScope
   readonly folder: string
   /** It stays the same, so that invitations survive a restart of the gateway. */
   readonly gatewayAddress: string
@@ -36,15 +40,8 @@ export class TestMachines {
   #created: Promise<void> | undefined
 
   get(name: string): TestMachine {
-    let machine = this.#byName.get(name)
-    if (machine === undefined) {
-      // A name may hold any character, a file name may not.
-      const folder = join(this.#folder, String(this.#byName.size))
-      const variables = { ...HIDDEN_VARIABLES, XDG_RUNTIME_DIR: folder, XDG_STATE_HOME: join(folder, 'state') }
-      machine = { ...simulateMachine(variables), folder, gatewayAddress: `/memory/${randomUUID()}`, kept: new Set() }
-      this.#byName.set(name, machine)
-    }
-    return machine
+    // A name may hold any character, a file name may not.
+    return this.#byName.getOrInsertComputed(name, () => createMachine(join(this.#folder, String(this.#byName.size))))
   }
 
   /** Starts a root on a machine. @throws GreenroomError `IDENTITY_IN_USE` */
@@ -71,6 +68,13 @@ export class TestMachines {
   async remove(): Promise<void> {
     if (this.#created !== undefined) await rm(this.#folder, { recursive: true, force: true, maxRetries: 3 })
   }
+}
+
+function createMachine(folder: string): TestMachine {
+  const scope = new CancelScope()
+  scope.set(BASE_SCOPE, scope)
+  scope.set(SCOPE_VARIABLES, { ...HIDDEN_VARIABLES, XDG_RUNTIME_DIR: folder, XDG_STATE_HOME: join(folder, 'state') })
+  return { scope, folder, gatewayAddress: `/memory/${randomUUID()}`, kept: new Set() }
 }
 
 /** Gives the current machine the secret and bans of a mesh, as an invitation would. A member keeps its own. */

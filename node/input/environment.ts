@@ -1,12 +1,16 @@
-import { machineOf } from '../scopes/cancel-scope.ts'
+import { BASE_SCOPE, inherited } from '../scopes/cancel-scope.ts'
+import { ScopeKey } from '../scopes/scope-key.ts'
 import { unquote } from './unquote.ts'
+
+/** Set on a {@link BASE_SCOPE}, they hide the process's variables of the same names from {@link readEnv}. */
+export const SCOPE_VARIABLES: ScopeKey<Readonly<Record<string, string>>> = new ScopeKey()
 
 /** An environment variable without surrounding quotes, spaces or a carriage return; undefined when it is unset or blank. */
 export function readEnv(
   name: string,
   env: Readonly<Record<string, string | undefined>> = process.env,
 ): string | undefined {
-  return unquote(machineOf()?.variables[name] ?? env[name] ?? '') || undefined
+  return unquote(inherited(BASE_SCOPE)?.get(SCOPE_VARIABLES)?.[name] ?? env[name] ?? '') || undefined
 }
 
 /** The words for a flag that is set, and for one that is not. */

@@ -3,40 +3,17 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CancelCallback, CancelListener } from './cancel-listener.ts'
 import type { WorkList } from './open-work.ts'
 import { SavedContext } from './saved-context.ts'
+import { ScopeKey } from './scope-key.ts'
 import { Cancelled } from '../errors/errors.ts'
 import { tracing } from './tracing.ts'
 import { afterHolds } from './holds.ts'
 import { WeakLink } from './weak-link.ts'
 
 const ambient = new AsyncLocalStorage<CancelScope | undefined>()
-let processScope: CancelScope | undefined
-/** The context in which the actor of this process has started. */
-let processContext: SavedContext | undefined
-let actorName = 'this process'
-/** Maps parentless scopes to their actors when several share this process, which happens only in tests. */
-const tenants = new WeakMap<CancelScope, Tenant>()
-/** Maps parentless scopes to the simulated machines of a test mesh. */
-const machines = new WeakMap<CancelScope, SimulatedMachine>()
-let isShared = false
 const checkpointCounts = new WeakMap<Cancelled, number>()
 /** The reasons that have aborted a signal. No other cancel can have reached a library. */
 export const signalledCancels: WeakSet<Cancelled> = new WeakSet()
 let onLateWork: ((scope: CancelScope, block: CancelScope) => void) | undefined
-
-/** One of several actors that share a process. */
-export interface Tenant {
-  readonly name: string
-  readonly scope: CancelScope
-  readonly startContext: SavedContext
-}
-
-/** A machine of a test mesh. Code in its scope, and the actors that such code starts, see its variables. */
-export interface SimulatedMachine {
-  /** Never cancelled. */
-  readonly scope: CancelScope
-  /** They hide the process's environment variables of the same names. */
-  readonly variables: Readonly<Record<string, string>>
-}
 
 /** Identifies an incoming call. */
 export interface CallRef {
@@ -78,10 +55,6 @@ export class CancelScope extends CancelListener {
   static beside(scope: CancelScope): CancelScope {
     const own = new CancelScope()
     own.#beside = scope
-    const tenant = tenantOf(scope)
-    if (tenant !== undefined) tenants.set(own, tenant)
-    const machine = machineOf(scope)
-    if (machine !== undefined) machines.set(own, machine)
     return own
   }
 
@@ -105,6 +78,25 @@ export class CancelScope extends CancelListener {
     let scope: CancelScope | undefined = this.#parent ?? this.#beside
     while (scope !== undefined && scope !== other) scope = scope.#parent ?? scope.#beside
     return scope !== undefined
+  }
+
+  /** The value that was set on this scope, or else on the nearest one that it {@link belongsTo}. */
+  get<T>(key: ScopeKey<T>): T | undefined {
+    const { values } = key
+    if (values === undefined) return undefined
+    let value = values.get(this)
+    let above = this.#parent ?? this.#beside
+    while (value === undefined && above !== undefined) {
+      value = values.get(above)
+      above = above.#parent ?? above.#beside
+    }
+    return value
+  }
+
+  /** Sets a value for this scope and all that belong to it. Work that outlives the scope's {@link end} may lose it. */
+  set<T>(key: ScopeKey<T>, value: T): void {
+    key.values ??= new WeakMap()
+    key.values.set(this, value)
   }
 
   /** Whether this scope or one above it was cancelled. */
@@ -191,7 +183,7 @@ export class CancelScope extends CancelListener {
   /** Cancels this scope and everything below it; later calls change nothing. */
   cancel(why: string | Cancelled = 'the scope was cancelled'): void {
     if (this.cancelled) return
-    this.#own = typeof why === 'string' ? new Cancelled(tenantOf(this)?.name ?? actorName, why) : why
+    this.#own = typeof why === 'string' ? new Cancelled(ownerOf(this)?.name ?? 'this process', why) : why
     this.#markCancelled(this.#own)
     this.notifyAll(this.#own)
   }
@@ -335,11 +327,31 @@ export function failedCheckpoints(reason: Cancelled): number {
   return checkpointCounts.get(reason) ?? 0
 }
 
+/** The actor that a scope belongs to. */
+export interface ScopeOwner {
+  readonly name: string
+  readonly scope: CancelScope
+  /** The context in which the actor has started. */
+  readonly startContext: SavedContext
+}
+
+/** Overrides the actor of the process, so that several actors can share one. */
+export const OWNER: ScopeKey<ScopeOwner> = new ScopeKey()
+/** The scope in which {@link outsideScopes} runs its function. The actors that start there keep it. */
+export const BASE_SCOPE: ScopeKey<CancelScope> = new ScopeKey()
+
+let processOwner: ScopeOwner | undefined
 const unbounded = new CancelScope()
 
 /** The scope that the calling code runs in: the nearest one above it, else the actor's, else one that never ends. */
 export function currentScope(): CancelScope {
-  return ambient.getStore() ?? processScope ?? unbounded
+  return ambient.getStore() ?? processOwner?.scope ?? unbounded
+}
+
+/** The value that a scope has inherited, by default the current one. */
+export function inherited<T>(key: ScopeKey<T>, scope?: CancelScope): T | undefined {
+  // Most processes set no value, and need not look up the current scope.
+  return key.values === undefined ? undefined : (scope ?? currentScope()).get(key)
 }
 
 /**
@@ -362,64 +374,44 @@ export function currentSignal(): AbortSignal {
  * Returns a function that restores the previous ones.
  */
 export function setProcessScope(scope: CancelScope, name: string): () => void {
-  const before = { processScope, processContext, actorName }
-  processScope = scope
-  processContext = new SavedContext()
-  actorName = name
+  const before = processOwner
+  processOwner = { name, scope, startContext: new SavedContext() }
   return () => {
-    processScope = before.processScope
-    processContext = before.processContext
-    actorName = before.actorName
+    processOwner = before
   }
 }
 
-/**
- * Assigns a scope and its descendants to one of several actors in this process. Only tests call this; without it,
- * {@link tenantOf} skips its lookup.
- */
-export function shareProcess(scope: CancelScope, name: string): void {
-  isShared = true
-  tenants.set(scope, { name, scope, startContext: new SavedContext() })
-  const machine = machineOf()
-  if (machine !== undefined) machines.set(scope, machine)
+/** Like {@link setProcessScope}, but only for the scopes that belong to `scope`. */
+export function setOwner(scope: CancelScope, name: string): void {
+  scope.set(OWNER, { name, scope, startContext: new SavedContext() })
+  // An actor's scope has no parent to inherit this from.
+  const base = inherited(BASE_SCOPE)
+  if (base !== undefined) scope.set(BASE_SCOPE, base)
 }
 
-export function simulateMachine(variables: SimulatedMachine['variables']): SimulatedMachine {
-  isShared = true
-  const machine = { scope: new CancelScope(), variables }
-  machines.set(machine.scope, machine)
-  return machine
-}
-
-/** The simulated machine of a scope, by default the current one. Undefined outside a test mesh. */
-export function machineOf(scope?: CancelScope): SimulatedMachine | undefined {
-  return isShared ? machines.get((scope ?? currentScope()).top) : undefined
-}
-
-/** The actor that owns a scope, by default the current one. Undefined unless actors share the process. */
-export function tenantOf(scope?: CancelScope): Tenant | undefined {
-  return isShared ? tenants.get((scope ?? currentScope()).top) : undefined
+function ownerOf(scope?: CancelScope): ScopeOwner | undefined {
+  return inherited(OWNER, scope) ?? processOwner
 }
 
 /** The context in which a scope's actor has started. Without an actor, it is the current context. */
 function startContextOf(scope?: CancelScope): SavedContext {
-  return tenantOf(scope)?.startContext ?? processContext ?? new SavedContext()
+  return ownerOf(scope)?.startContext ?? new SavedContext()
 }
 
 /**
  * Runs a function outside any scope, trace and request: the program's own storages have their values of the actor's
  * start. Use it for resources that outlive their first user, such as connections: a socket's events run in the context
- * that opened it. The function stays on its simulated machine.
+ * that opened it.
  */
 export function outsideScopes<T>(body: () => T): T {
   const traced = tracing
-  const scope = machineOf()?.scope
+  const scope = inherited(BASE_SCOPE)
   return startContextOf().run(() => ambient.run(scope, traced === undefined ? body : () => traced.outside(body)))
 }
 
 /** The scope of the actor that the calling code runs in, if any. */
 export function actorScope(): CancelScope | undefined {
-  return tenantOf()?.scope ?? processScope
+  return ownerOf()?.scope
 }
 
 /** Settles like the promise, or rejects with the reason as soon as the scope is cancelled. */

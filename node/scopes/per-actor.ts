@@ -1,5 +1,5 @@
 import { GreenroomError } from '../errors/errors.ts'
-import { type CancelScope, type Tenant, tenantOf } from './cancel-scope.ts'
+import { type CancelScope, inherited, OWNER, type ScopeOwner } from './cancel-scope.ts'
 
 /** The test meshes that are open in this process. */
 export const openTestMeshes: Set<object> = new Set()
@@ -10,7 +10,7 @@ export const openTestMeshes: Set<object> = new Set()
  */
 export class PerActor<T> {
   #ofProcess: T | undefined
-  readonly #ofTenants = new WeakMap<Tenant, T>()
+  readonly #ofOwners = new WeakMap<ScopeOwner, T>()
 
   /** The current actor's value. */
   get current(): T | undefined {
@@ -31,19 +31,19 @@ export class PerActor<T> {
 
   /** The value of the actor that owns a scope, by default the current one. */
   of(scope?: CancelScope): T | undefined {
-    const tenant = tenantOf(scope)
-    return tenant === undefined ? this.#ofProcess : this.#ofTenants.get(tenant)
+    const owner = inherited(OWNER, scope)
+    return owner === undefined ? this.#ofProcess : this.#ofOwners.get(owner)
   }
 
   /** Sets the value of the actor that owns a scope. Returns a function that unsets it, unless it was replaced. */
   set(value: T, scope: CancelScope): () => void {
-    const tenant = tenantOf(scope)
-    if (tenant === undefined) this.#ofProcess = value
-    else this.#ofTenants.set(tenant, value)
+    const owner = inherited(OWNER, scope)
+    if (owner === undefined) this.#ofProcess = value
+    else this.#ofOwners.set(owner, value)
     return () => {
       if (this.of(scope) !== value) return
-      if (tenant === undefined) this.#ofProcess = undefined
-      else this.#ofTenants.delete(tenant)
+      if (owner === undefined) this.#ofProcess = undefined
+      else this.#ofOwners.delete(owner)
     }
   }
 }

@@ -1,4 +1,4 @@
-import { type CancelScope, currentScope, type Tenant, tenantOf } from './cancel-scope.ts'
+import { type CancelScope, currentScope, inherited, OWNER, type ScopeOwner } from './cancel-scope.ts'
 import { noteInterrupted } from './cancellation-errors.ts'
 
 /** A wait in progress, for display in actor trees. Pending calls are tracked by their lanes instead. */
@@ -11,7 +11,7 @@ export interface NamedWait {
 }
 
 /** For actors that share this process. */
-const waitsOfTenants = new WeakMap<Tenant, Set<NamedWait>>()
+const waitsOfOwners = new WeakMap<ScopeOwner, Set<NamedWait>>()
 const waitsOfProcess = new Set<NamedWait>()
 
 /** Registers a wait until {@link endWait}. */
@@ -44,9 +44,9 @@ export function namedWaits(): NamedWait[] {
 }
 
 function waitsHere(): Set<NamedWait> {
-  const tenant = tenantOf()
-  if (tenant === undefined) return waitsOfProcess
-  const waits = waitsOfTenants.get(tenant) ?? new Set()
-  waitsOfTenants.set(tenant, waits)
+  const owner = inherited(OWNER)
+  if (owner === undefined) return waitsOfProcess
+  const waits = waitsOfOwners.get(owner) ?? new Set()
+  waitsOfOwners.set(owner, waits)
   return waits
 }

@@ -14,7 +14,7 @@ import { ProcessMeter } from '../../node/actor/process-meter.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import type { NetworkOptions } from '../../node/network/network-options.ts'
 import { type Network, startNetwork } from '../../node/network/network.ts'
-import { type CancelScope, setProcessScope, shareProcess, watchLateWork } from '../../node/scopes/cancel-scope.ts'
+import { type CancelScope, setOwner, setProcessScope, watchLateWork } from '../../node/scopes/cancel-scope.ts'
 import { warnOfLateWork } from '../../node/actor/detach.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
@@ -116,7 +116,7 @@ export function createActor(boot: Boot, network: Network): LocalActor {
     onExit: (release) => exits.add(release),
   }
   for (const hook of hooks) Object.assign(actor, hook.actor)
-  if (options.sharesProcess === true) shareProcess(scope, name)
+  if (options.sharesProcess === true) setOwner(scope, name)
   else teardown.add(setProcessScope(scope, name))
   watchLateWork(warnOfLateWork)
   teardown.add(becomeActor(actor, scope))

@@ -3,7 +3,7 @@ import { cancelScope, invite, observeMesh } from '../../../index.ts'
 import { banMember, issueGrant, machineId, revokeGrant, rotateSecret, unbanMember } from '../../../admin.ts'
 import { discovery, type MeshObserver } from '../../../observe.ts'
 import { delayInput } from '../../../node/network/libp2p-internals/transport-input.ts'
-import { machineOf } from '../../../node/scopes/cancel-scope.ts'
+import { BASE_SCOPE, inherited } from '../../../node/scopes/cancel-scope.ts'
 import { injectorOf } from '../../../features/chaos/feature.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { CANCEL_ACK_MS } from '../../../rpc/caller/pending-call.ts'
@@ -127,7 +127,7 @@ test('a revocation names the roots that have confirmed, and the known ones if no
   const laptop = await mesh.startActor('laptop', { join: await inviter.act(() => invite('studio')) })
   const { machine, first, second } = await laptop.act(async () => {
     const issue = async () => (await issueGrant({ to: await machineId(), can: 'see' })).id
-    return { machine: machineOf()!, first: await issue(), second: await issue() }
+    return { machine: inherited(BASE_SCOPE)!, first: await issue(), second: await issue() }
   })
   const outcome = await laptop.act(() => revokeGrant(first))
   expect(outcome.confirmed.map(({ name }) => name).sort()).toEqual(['inviter', 'laptop', 'test'])
@@ -136,7 +136,7 @@ test('a revocation names the roots that have confirmed, and the known ones if no
   await laptop.act(() => banMember('test'))
   await laptop.leave()
   await inviter.die()
-  const { confirmed, unconfirmed } = await machine.scope.run(() => revokeGrant(second, STUDIO))
+  const { confirmed, unconfirmed } = await machine.run(() => revokeGrant(second, STUDIO))
   expect(confirmed).toEqual([])
   expect(unconfirmed).toContainEqual(expect.objectContaining({ id: inviter.id }))
 })

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { CancelScope, shareProcess } from '../../../node/scopes/cancel-scope.ts'
+import { CancelScope, setOwner } from '../../../node/scopes/cancel-scope.ts'
 import { type Actor, becomeActor, currentActor } from '../../../node/actor/current-actor.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 
@@ -41,8 +41,8 @@ test('a process is one actor at a time, and can be another one afterwards', () =
 test('actors in one process are distinguished by scope, without changing the process’s own actor', () => {
   const [ofProcess, ofDonny, ofGretchen] = [new CancelScope(), new CancelScope(), new CancelScope()]
   const undo = becomeActor(actor('frank'), ofProcess)
-  shareProcess(ofDonny, 'donny')
-  shareProcess(ofGretchen, 'gretchen')
+  setOwner(ofDonny, 'donny')
+  setOwner(ofGretchen, 'gretchen')
   const leave = becomeActor(actor('donny'), ofDonny)
   becomeActor(actor('gretchen'), ofGretchen)
   const name = (): string => currentActor().name

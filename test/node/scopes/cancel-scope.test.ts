@@ -13,6 +13,7 @@ import {
   setProcessScope,
   untilCancelled,
 } from '../../../node/scopes/cancel-scope.ts'
+import { ScopeKey } from '../../../node/scopes/scope-key.ts'
 import { Cancelled } from '../../../node/errors/errors.ts'
 import { moveOnAfter } from '../../../node/scopes/timeouts.ts'
 import { within } from '../../support/within.ts'
@@ -197,6 +198,18 @@ describe('the ambient scope', () => {
     )
     expect(seen).not.toBe(scope)
   })
+})
+
+test('a scope has the nearest value that was set above or beside it, and none from below', () => {
+  const colour = new ScopeKey<string>()
+  const top = new CancelScope()
+  const middle = new CancelScope(top)
+  const scopes = [top, middle, new CancelScope(middle), CancelScope.beside(middle), new CancelScope()]
+  const colours = () => scopes.map((scope) => scope.get(colour) ?? 'none')
+  middle.set(colour, 'red')
+  expect(colours()).toEqual(['none', 'red', 'red', 'red', 'none'])
+  top.set(colour, 'blue')
+  expect(colours()).toEqual(['blue', 'red', 'red', 'red', 'none'])
 })
 
 describe('the current signal', () => {
