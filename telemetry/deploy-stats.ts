@@ -5,7 +5,7 @@ const FULL_DISK_BYTES = 4 * 2 ** 20
 
 export const INSTANCE_STATES = ['running', 'unhealthy', 'starting', 'restarting'] as const
 
-/** What a root with `allowCode` reports of itself. Releases before 0.5.0 leave it out. */
+/** What a root with `allowCode` reports of itself. */
 export interface DeployStats {
   /** The disk of its state directory. Absent if the system does not say. */
   readonly disk?: { readonly freeBytes: number; readonly totalBytes: number } | undefined

@@ -3,7 +3,7 @@ import { type DeployStats, INSTANCE_STATES, readDeployStats } from './deploy-sta
 import type { EntityStats, QueueFigures } from './entity-stats.ts'
 import type { PatternStats } from './pattern-stats.ts'
 import { readEntities } from './read-entities.ts'
-import { type ActorReading, type ActorTotals, creditTotals } from './reading.ts'
+import type { ActorReading, ActorTotals } from './reading.ts'
 
 /** The labels of a series, apart from those that identify the actor. */
 export type MetricLabels = Readonly<Record<string, string>>
@@ -66,8 +66,8 @@ export const METRICS: readonly Metric[] = [
   ]),
   gauge('greenroom.stream.credit.items', '{item}', 'Items that open streams may still send', total('creditItems')),
   gauge('greenroom.stream.credit.bytes', 'By', 'Bytes that open streams may still send', total('creditBytes')),
-  gauge('greenroom.stream.queued', '{item}', 'Items that wait here for their consumer', ({ stats, streams }) => [
-    [stats.streams.queued ?? sum(streams, ({ queued }) => queued)],
+  gauge('greenroom.stream.queued', '{item}', 'Items that wait here for their consumer', ({ stats }) => [
+    [stats.streams.queued],
   ]),
   gauge('greenroom.connections', '{connection}', 'Open connections', total('connections')),
   gauge('greenroom.relay.circuits', '{connection}', 'Connections that it relays for others', total('circuits')),
@@ -396,13 +396,8 @@ function gauge(name: string, unit: string, description: string, read: Metric['re
   return { name, unit, description, kind: 'gauge', read }
 }
 
-/** Older builds send no totals, so their lists are added up instead. */
-function totalsOf({ totals, connections, streams, patterns = [] }: ActorReading): ActorTotals {
-  return totals ?? { connections: connections.length, ...creditTotals(streams), patterns }
-}
-
 function total(field: Exclude<keyof ActorTotals, 'patterns'>): Metric['read'] {
-  return (reading) => [[totalsOf(reading)[field] ?? 0]]
+  return ({ totals }) => (totals === undefined ? [] : [[totals[field]]])
 }
 
 /** Reads figures of each pool, service or topic. `label` tells several figures of one metric apart. */
@@ -411,9 +406,9 @@ function figures<Kind extends PatternStats['kind']>(
   fields: readonly (keyof Extract<PatternStats, { kind: Kind }> & string)[],
   label?: string,
 ): Metric['read'] {
-  return (reading) =>
-    totalsOf(reading)
-      .patterns.filter((one): one is Extract<PatternStats, { kind: Kind }> => one.kind === kind)
+  return ({ totals }) =>
+    (totals?.patterns ?? [])
+      .filter((one): one is Extract<PatternStats, { kind: Kind }> => one.kind === kind)
       .flatMap((one) =>
         fields.map((field) => {
           const labels = { [kind]: one.name, ...(label === undefined ? {} : { [label]: field }) }

@@ -20,20 +20,11 @@ export interface ActorReading extends ActorRef, ProcessReading {
   }
   /** Brief vitals omit the figures for each function and the latency buckets of outgoing calls. */
   readonly stats: ActorStats
-  readonly connections: readonly unknown[]
-  readonly streams: readonly {
-    /** How much the stream may send before the receiver grants more credit. */
-    readonly credit: { readonly items: number; readonly bytes: number }
-    /** Items that wait here for their consumer. */
-    readonly queued: number
-  }[]
-  /** The actor's pools, services and topics: at most 256, the oldest first. Older builds omit the field. */
-  readonly patterns?: readonly PatternStats[]
   /** The kinds of entities that the actor serves. Absent if there are none. */
   readonly entities?: readonly EntityStats[]
   /** Set for a root with `allowCode`: its disk and its deployments. */
   readonly deploy?: DeployStats
-  /** Sums that the limits of the lists above do not affect. Brief vitals and older builds omit the field. */
+  /** Sums that the limits of the lists in vitals do not affect. Brief vitals omit the field. */
   readonly totals?: ActorTotals
   readonly discovery: {
     /** Neighbours whose discovery stream is up. */
@@ -59,18 +50,11 @@ export interface ActorReading extends ActorRef, ProcessReading {
 /** Sums over all of an actor's connections, streams, pools, services and topics. */
 export interface ActorTotals {
   readonly connections: number
-  /** Connections of other actors that this one relays. Releases before 0.7.0 omit the field. */
-  readonly circuits?: number
+  /** Connections of other actors that this one relays. */
+  readonly circuits: number
   /** How much the open streams may still send. */
   readonly creditItems: number
   readonly creditBytes: number
   /** One entry for each name used since the actor started, closed ones included. Names after 500 are summed as `*`. */
   readonly patterns: readonly PatternStats[]
-}
-
-export function creditTotals(streams: ActorReading['streams']): Pick<ActorTotals, 'creditItems' | 'creditBytes'> {
-  return {
-    creditItems: streams.reduce((sum, { credit }) => sum + credit.items, 0),
-    creditBytes: streams.reduce((sum, { credit }) => sum + credit.bytes, 0),
-  }
 }

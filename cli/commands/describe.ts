@@ -9,7 +9,6 @@ import type { ErrorsView } from '../kit/mesh/read-errors.ts'
 import type { ActorStats, FunctionStats } from '../../index.ts'
 import type { StreamVitals } from '../../observe.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
-import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import type { Output } from '../kit/output/output.ts'
 import type { Column } from '../kit/output/table.ts'
 import { shortId, showBytes, showMs, showRef, showTime, showUs, visible } from '../kit/output/text.ts'
@@ -128,7 +127,7 @@ function showProcess(vitals: Vitals): string {
   const { pid, host, platform, arch, versions, startMethod } = vitals
   const carrier = startMethod === 'thread' ? 'thread of ' : ''
   return visible(
-    `${carrier}${pid} on ${host}, ${platform} ${arch}, Node ${versions.node}, greenroom ${greenroomVersionOf(vitals)}`,
+    `${carrier}${pid} on ${host}, ${platform} ${arch}, Node ${versions.node}, greenroom ${versions.greenroom}`,
   )
 }
 

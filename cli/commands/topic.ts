@@ -3,7 +3,6 @@ import { ActorDied, currentSignal, LimitExceeded, type Portal, sleep } from '../
 import { MAX_TOPIC_MESSAGE_BYTES } from '../../patterns/topic/batch.ts'
 import { flushAtRoot } from '../../patterns/topic/flush-at-root.ts'
 import { Outbox } from '../../patterns/topic/outbox.ts'
-import { lacksTopics } from '../../patterns/topic/peer.ts'
 import { readSubscription } from '../../patterns/topic/read-subscription.ts'
 import { readTopicName } from '../../patterns/topic/topic-name.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
@@ -39,7 +38,7 @@ export async function publish(
   if (given.indexOf(STANDARD_INPUT) !== given.lastIndexOf(STANDARD_INPUT))
     throw new CommandError('WRONG_USAGE', EXIT.usage, "the standard input can be read only once: give '-' once")
   const send = async (meshView: MeshView): Promise<void> => {
-    const root = await rootWithTopics(meshView)
+    const root = await chooseRoot(meshView)
     const outbox = new Outbox((publications) => ask(root, PUBLISH, publications))
     try {
       for (const message of given)
@@ -91,9 +90,9 @@ export async function subscribe(topic: string, options: TopicOptions['subscribe'
   let code: number = EXIT.done
   const follow = async (): Promise<number> =>
     await withMesh({ ...options, follow: true }, async (meshView, output) => {
-      const root = await rootWithTopics(meshView)
+      const root = await chooseRoot(meshView)
       const watching = new CancelScope(currentScope())
-      // The subscription reports a lost root itself, and a root of an older release knows of no missing route.
+      // The subscription reports a lost root itself.
       watching.run(noteMissingRoutes, root, name, (text: string) => output.note(visible(text))).catch(() => {})
       try {
         await readSubscription(root, name, {
@@ -135,7 +134,7 @@ async function noteMissingRoutes(root: Portal, topic: string, note: (text: strin
 }
 
 /** The command does not join the mesh, so a root acts for it: the connected one, or else the oldest that can. */
-async function rootWithTopics(meshView: MeshView): Promise<Portal> {
+async function chooseRoot(meshView: MeshView): Promise<Portal> {
   const gate = meshView.snapshot().self.id
   const roots = meshView.members().filter(({ parent }) => parent === null)
   if (meshView.isPartial) return meshView.observer.portal({ ...meshView.observer.via, addresses: [] })
@@ -145,12 +144,12 @@ async function rootWithTopics(meshView: MeshView): Promise<Portal> {
       await ask(portal, PUBLISH, [])
       return portal
     } catch (error) {
-      if (!(lacksTopics(error) || isStopping(error) || error instanceof ActorDied)) throw error
+      if (!(isStopping(error) || error instanceof ActorDied)) throw error
     }
   }
   throw new CommandError(
     'NOBODY_THERE',
     EXIT.unreachable,
-    `no reachable root of mesh '${meshView.mesh}' runs a version with topics: upgrade one, or start one with 'greenroom up'`,
+    `each root of mesh '${meshView.mesh}' is stopping or cannot be reached: start one with 'greenroom up'`,
   )
 }

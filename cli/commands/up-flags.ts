@@ -71,7 +71,7 @@ export async function storeFlags(mesh: string, options: MembershipOptions['up'])
   }
 }
 
-/** Release 0.3.0 stored the password of some misspelt URLs. */
+/** A stored `--store` may still have its password, if the URL was misspelt. */
 function withoutPassword(words: readonly string[]): readonly string[] {
   const [flag, url] = words
   return flag === '--store' && url !== undefined ? [flag, showStore(url)] : words

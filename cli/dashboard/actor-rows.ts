@@ -3,7 +3,6 @@ import { hostIdIn, withoutDeploymentGroups } from '../../discovery/records/insta
 import type { FunctionDescription } from '../../index.ts'
 import type { ActorVitals } from '../../observe.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
-import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import type { ActorView, MeshModel } from '../kit/model/mesh-model.ts'
 import type { ShownLine } from '../kit/model/log-follower.ts'
 import { patternKey } from '../kit/model/rates.ts'
@@ -119,7 +118,7 @@ export function actorDetail(
     Process: `${vitals.pid}${vitals.startMethod === 'thread' ? ', as a thread' : ''}`,
     Version: versions.program,
     'Shipped code': vitals.code === undefined ? null : shortVersion(vitals.code),
-    Runtime: `greenroom ${greenroomVersionOf(vitals)}, Node ${versions.node}`,
+    Runtime: `greenroom ${versions.greenroom}, Node ${versions.node}`,
     'Loop delay': eventLoop.delayMs && `${showMs(eventLoop.delayMs.p99)} (p99)`,
     'Round trip': rttMs === undefined ? null : showMs(rttMs),
     'Child restarts': vitals.children.restarts > 0 ? String(vitals.children.restarts) : null,

@@ -16,7 +16,7 @@ const ANSWER_MS = 500
 /** Hops that a page gets. The latest are kept. @limit Internal */
 const MAX_HOPS = 256
 
-/** What one root has reported. Releases before 0.7.0 report no arrivals. */
+/** What one root has reported. */
 interface Report extends Pick<DiscoverySnapshot, 'links' | 'arrivals'> {
   readonly root: string
 }

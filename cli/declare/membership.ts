@@ -134,7 +134,7 @@ function withRootOptions(command: ReturnType<Declaration['ofMesh']>) {
     .addOption(
       new Option(
         '--relay <how>',
-        'off: neither relays nor is relayed. Only for members before 0.7.0: offer relays for them, use is reached through a relay, auto only if it cannot be dialled',
+        'off: neither relays nor is relayed. By default a relay is found when needed. To set one up in advance: offer is a relay, use is reached through one, auto only if it cannot be dialled',
       ).choices(['off', 'offer', 'use', 'auto']),
     )
     .option('--port-mapping', 'asks the router to forward a port to this root (UPnP)')

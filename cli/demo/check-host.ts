@@ -1,9 +1,7 @@
-import { isInRange } from '../../deploy/runtime/version-range.ts'
 import { CODE_OFFER } from '../../features/code/builtins.ts'
 import { CODE_GROUP } from '../../features/code/code-host.ts'
 import type { ActorInfo, Portal } from '../../index.ts'
 import { readVitals } from '../../observe.ts'
-import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { HOSTS_GROUP } from '../../nursery/placement/host-choice.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
@@ -11,8 +9,6 @@ import { DEFAULT_ROOT_NAME } from '../dashboard/machine-names.ts'
 import { benchService } from '../kit/mesh/bench-service.ts'
 import { visible } from '../kit/output/text.ts'
 
-/** The oldest release that runs the shop. */
-const OLDEST_RELEASE = '0.5.0'
 /** Milliseconds that a host has for each answer to the demo's check. @limit Internal */
 const HOST_CHECK_MS = 5_000
 
@@ -36,21 +32,15 @@ export async function checkHost(root: Root, portal: Portal, mesh: string): Promi
   const [answer] = await askAll([portal], () => readVitals(portal, { brief: true }), HOST_CHECK_MS)
   const vitals = answer!.value
   const name = visible(root.name === DEFAULT_ROOT_NAME ? (vitals?.host ?? root.name) : root.name)
-  const tooOld = vitals && checkRelease(greenroomVersionOf(vitals))
-  return { name, obstacle: tooOld ?? (await checkCode(root, portal, mesh)) }
+  return { name, obstacle: await checkCode(root, portal, mesh) }
 }
 
 async function checkCode(root: Root, portal: Portal, mesh: string): Promise<string | undefined> {
   if (!root.groups.includes(CODE_GROUP))
     return "it accepts no code: add --allow-code to its 'greenroom up' or 'greenroom install'"
   const answer = (await askAll([portal], () => ask(portal, CODE_OFFER, [], ''), HOST_CHECK_MS))[0]!
-  if (answer.silent === undefined) return checkRelease(answer.value.greenroom)
+  if (answer.silent === undefined) return undefined
   if (!answer.isRefused) return `${answer.silent}; see 'greenroom doctor'`
   const grant = `greenroom grant ID code spawn observe --at ${visible(root.name)} --mesh ${mesh}`
   return `it requires a grant: run '${grant}' there, with the id that 'greenroom can' prints here, and accept it here`
-}
-
-function checkRelease(version: string): string | undefined {
-  if (isInRange(version, `>=${OLDEST_RELEASE}`)) return undefined
-  return `it runs greenroom ${visible(version)}: upgrade it to ${OLDEST_RELEASE} or later`
 }

@@ -1,6 +1,5 @@
 import type { ActorVitals, DiscoverySnapshot, MemberSnapshot } from '../../observe.ts'
 import { ROUTE_ADVICE } from '../../node/network/routes/no-route.ts'
-import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import { showMs, visible, showRef } from '../kit/output/text.ts'
 import { FEATURE_VIEWS } from '../feature-views/features.ts'
 import { type Finding, note, ok, problem, warning } from '../kit/views/finding.ts'
@@ -98,7 +97,7 @@ function judgeRoot(root: RootFacts): (Finding | undefined)[] {
       note(
         'reachability',
         `${who} was not examined: it has no port for other machines, and did not answer: ${root.silent ?? 'it said nothing'}`,
-        `it can call others and place actors. If others must call it, run it on 0.7.0 or later without relay: 'off', and ${ROUTE_ADVICE}`,
+        `it can call others and place actors. If others must call it, run it without relay: 'off', and ${ROUTE_ADVICE}`,
       ),
     ]
   if (root.vitals === undefined)
@@ -203,7 +202,7 @@ function judgeDials({ member, dials, vitals }: RootFacts): Finding | undefined {
 
 function judgeVersions({ roots }: MeshFacts): Finding | undefined {
   const answering = roots.flatMap(({ vitals }) => (vitals === undefined ? [] : [vitals]))
-  const versions = Map.groupBy(answering, greenroomVersionOf)
+  const versions = Map.groupBy(answering, (vitals) => vitals.versions.greenroom)
   if (versions.size === 1) return ok('versions', `all roots run greenroom ${[...versions.keys()].join()}`)
   if (versions.size === 0) return undefined
   const shown = [...versions].map(
@@ -212,7 +211,7 @@ function judgeVersions({ roots }: MeshFacts): Finding | undefined {
   return warning(
     'versions',
     `roots run different versions of greenroom: ${shown.join('; ')}`,
-    'upgrade all roots to one version: older ones may lack features',
+    'finish the upgrade, so that all roots run one version',
   )
 }
 

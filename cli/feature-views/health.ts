@@ -15,7 +15,7 @@ export function healthOf({ member, silent, isRefused, vitals }: ActorView): Heal
   if (silent !== undefined) return isRefused ? { text: 'private', tone: 'dim' } : { text: 'SILENT', tone: 'bad' }
   if (member.status === 'leaving') return { text: 'leaving', tone: 'warn' }
   if (vitals === undefined) return { text: 'unasked', tone: 'dim' }
-  if (vitals.draining === true) return { text: 'drains', tone: 'warn' }
+  if (vitals.draining) return { text: 'drains', tone: 'warn' }
   if ((vitals.eventLoop.delayMs?.p99 ?? 0) >= LATE_LOOP_MS) return { text: 'late', tone: 'warn' }
   for (const { health } of FEATURE_VIEWS) if (health?.applies(vitals)) return { text: health.label, tone: 'warn' }
   if (!vitals.discovery.joined) return { text: 'joining', tone: 'warn' }

@@ -135,9 +135,8 @@ export class ChaosMesh {
   #noteIfAllowed(answer: Answer<MemberSnapshot, unknown>): void {
     const life = lifeOf(answer.actor)
     if (answer.silent === undefined) return void this.#allows.set(life, answer.value === true)
-    // An older release lacks the function. A silent root is asked again in the next survey.
+    // A silent root is asked again in the next survey.
     const cause = answer.error instanceof RemoteActorError ? answer.error.cause : answer.error
-    if (cause instanceof GreenroomError && cause.code === 'NOT_EXPOSED') this.#allows.set(life, false)
     if (cause instanceof NotGranted) this.#refusal = cause
   }
 

@@ -1,16 +1,16 @@
 import type { Target } from '../../rpc/caller/target.ts'
 import { defineBuiltin, returns, unchecked } from '../../rpc/functions/define-builtin.ts'
-import type { DebugRequest, HoldOrder, HoldReport, HoldRound } from './protocol.ts'
+import type { AgentTarget, DebugRequest, HoldOrder, HoldReport, HoldRound } from './protocol.ts'
 
 /**
  * Admits the caller, or the peer `terminal`, to the actor's [debug agent](#debugging). `request` is
- * `{ purpose, as?, proof?, terminal?, terminalAddresses?, meetAt? }`. Returns the agent's `{ name, id, addresses, meetAt? }`.
+ * `{ purpose, as?, proof?, terminal?, terminalAddresses?, meetAt? }`. Returns the agent's `{ name, id, addresses, meetAt }`.
  */
 export const DEBUG = defineBuiltin({
   name: 'debug',
   needs: 'debug',
   args: [['request', unchecked<DebugRequest>()]],
-  result: returns<Target>(),
+  result: returns<AgentTarget>(),
   whileStopping: 'everyone',
 })
 
@@ -31,7 +31,7 @@ export const DEBUG_ENROL = defineBuiltin({
   name: 'debugEnrol',
   // The child may be on another host.
   needs: 'membership',
-  args: [['agent', unchecked<Target>()]],
+  args: [['agent', unchecked<AgentTarget>()]],
   whileStopping: 'everyone',
 })
 

@@ -20,7 +20,7 @@ export class HoldSender {
     this.#rpc = rpc
   }
 
-  /** Never rejects: an unreachable actor, or one of an older release, holds nothing. */
+  /** Never rejects: an unreachable actor holds nothing. */
   async send(target: Target, round: HoldRound, order: HoldOrder): Promise<HoldReport> {
     // Renewals must not pile up in an actor that is paused itself.
     const key = JSON.stringify([target.id, order])

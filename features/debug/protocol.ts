@@ -39,8 +39,8 @@ export interface DebugRequest {
 
 /** An agent's address. */
 export interface AgentTarget extends Target {
-  /** The relays to which it connects for its viewer. Agents of 0.7.0 and older connect to none, and leave this out. */
-  readonly meetAt?: readonly Target[]
+  /** The relays to which it connects for its viewer. */
+  readonly meetAt: readonly Target[]
 }
 
 /** A position in the user's source, after source maps. Lines count from 1. */
@@ -159,7 +159,7 @@ export interface RawStack {
 /** Calls from the actor's thread to its agent. */
 export interface AgentCalls {
   /** Returns the agent's address, after it has connected to `meetAt`. */
-  admit(viewer: string, grants: ViewerGrants | undefined, meetAt: readonly Target[]): Promise<Target>
+  admit(viewer: string, grants: ViewerGrants | undefined, meetAt: readonly Target[]): Promise<AgentTarget>
   setGrants(viewer: string, grants: ViewerGrants | undefined): void
   /** Attaches the program's terminal, which runs in this agent, to an agent. The default is this one. */
   showInTerminal(agent?: AgentTarget): Promise<Target>

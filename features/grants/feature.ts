@@ -1,4 +1,4 @@
-import { type ActorRef, InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
+import { type ActorRef, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -99,17 +99,10 @@ export const grants: Feature<GrantFeatureOptions, GrantSettings, { readonly gran
   },
 }
 
-/** Shows the host this actor's grants, and makes sure that it will guard the new actor if this tree requires grants. */
+/** Any call shows the host this actor's grants. */
 async function exchangeGrants(runtime: ActorRuntime, host: Target, signal: AbortSignal): Promise<void> {
-  const { loaded, isRequired } = grantsOfActor(runtime)
-  if (loaded === undefined) return
-  const probe = isRequired ? GRANT_REVOCATIONS : PING
-  try {
-    await CancelScope.beside(runtime.scope).run(() => runtime.rpc.portal(host).with({ signal }).call(probe.id))
-  } catch (cause) {
-    if (!((cause as Error).cause instanceof NotExposed)) throw cause
-    throw new Error('its build cannot require grants: upgrade greenroom there', { cause })
-  }
+  if (grantsOfActor(runtime).loaded === undefined) return
+  await CancelScope.beside(runtime.scope).run(() => runtime.rpc.portal(host).with({ signal }).call(PING.id))
 }
 
 async function keeperInUse(runtime: ActorRuntime): Promise<GrantKeeper | undefined> {

@@ -21,9 +21,9 @@ export async function observerGrants(
     const ids = [...store.grants.keys()].join()
     if (ids === shown) return
     const held = store.heldBy(await store.keys()).map(({ chain, holder }) => passOn(chain, holder, id))
-    // `all` lacks these two rights, and older releases ignore a link that has them.
-    const own = ['all', 'code, deploy'].map((can) => selfGrant(store.machine, mesh, id, can))
-    rpc.showGrants(fitShown([...own, ...held]))
+    // `all` lacks these two rights.
+    const own = selfGrant(store.machine, mesh, id, 'all, code, deploy')
+    rpc.showGrants(fitShown([own, ...held]))
     shown = ids
   }
 }

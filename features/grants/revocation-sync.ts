@@ -19,7 +19,7 @@ export function digestOfRevocations(ids: readonly string[]): Uint8Array | undefi
 
 /**
  * Chooses the roots that are asked for missed revocations. Each root advertises a digest of those that it stores, so it
- * is enough to ask one root for each digest. A root of an earlier release advertises nothing, and is always asked.
+ * is enough to ask one root for each digest.
  *
  * A member could advertise a digest and then withhold its revocations. So the other roots are asked too, in turn.
  */
@@ -37,12 +37,10 @@ export class RevocationSync {
 
   start(): void {
     const runtime = this.#runtime
-    for (const root of this.#others()) if (root.adverts === undefined) void this.#pull(root)
     this.#askForNewDigests()
     const unlisten = runtime.discovery.onEvent((event) => {
       if ((event.type !== 'up' && event.type !== 'updated') || !isRoot(event.record)) return
-      if (event.record.adverts !== undefined) void this.#askIfNew(event.record)
-      else if (event.type === 'up') void this.#pull(event.record)
+      void this.#askIfNew(event.record)
     })
     const timer = setInterval(() => this.#onTimer(), REVOCATION_SYNC_MS).unref()
     runtime.atEnd(unlisten)
@@ -80,7 +78,7 @@ export class RevocationSync {
     this.#turn += 1
     const others = this.#others()
     const differing = others.filter((root) => digestOf(root) !== undefined && this.#differs(root))
-    const near = others.filter(({ peerId, adverts }) => links.has(peerId) || adverts === undefined)
+    const near = others.filter(({ peerId }) => links.has(peerId))
     const mayDial = this.#turn % DIAL_EVERY === 0 && differing.length > 0
     const root = mayDial ? differing[(this.#turn / DIAL_EVERY) % differing.length] : near[this.#turn % near.length]
     if (root !== undefined) void this.#pull(root)

@@ -58,8 +58,8 @@ export const HISTORY_COPY = defineBuiltin({
   result: returns<CopyReply | null>(),
 })
 
-/** Whether a call failed because the root has history off, or runs a release without it. */
+/** Whether a call failed because the root has history off. */
 export function keepsNoHistory(error: unknown): boolean {
   const refusal = error instanceof RemoteActorError ? error.cause : error
-  return refusal instanceof GreenroomError && (refusal.code === 'NO_HISTORY' || refusal.code === 'NOT_EXPOSED')
+  return refusal instanceof GreenroomError && refusal.code === 'NO_HISTORY'
 }

@@ -27,8 +27,8 @@ export interface ActorStats {
     readonly open: number
     readonly itemsReceived: number
     readonly itemsSent: number
-    /** Items that wait for their consumers, also in streams that have ended. Older builds omit the field. */
-    readonly queued?: number
+    /** Items that wait for their consumers, also in streams that have ended. */
+    readonly queued: number
   }
   readonly refused: {
     /** Calls rejected without running: not exposed, of the wrong kind, or over a limit. */

@@ -1,5 +1,6 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
+import type { PatternStats } from '../../telemetry/pattern-stats.ts'
 import type { ActorReading } from '../../telemetry/reading.ts'
 import type { StartMethod } from './start-method.ts'
 
@@ -19,12 +20,11 @@ export interface ActorVitals extends ActorReading {
   readonly host: string
   readonly platform: string
   readonly arch: string
-  /** CPU cores that the process may use. Actors of the first release do not report it. */
-  readonly cores?: number
+  /** CPU cores that the process may use. */
+  readonly cores: number
   /** When the process started. */
   readonly processStartedAt: number
   readonly versions: {
-    /** As the actor reports it. Release 0.2.0 reports `0.1.0`, so do not infer features from it. */
     readonly greenroom: string
     readonly node: string
     /** The program's `version` option, if set. */
@@ -33,16 +33,18 @@ export interface ActorVitals extends ActorReading {
   /** How it was started; null for a root. */
   readonly startMethod: StartMethod | null
   readonly logLevel: LogLevel
-  /** Whether the actor has begun to drain. Older builds omit the field. */
-  readonly draining?: boolean
+  /** Whether the actor has begun to drain. */
+  readonly draining: boolean
   /** At most 256, the oldest first; none in brief vitals. */
   readonly connections: readonly ConnectionVitals[]
   /** Streams of calls that are open, at most 256, or 16 in brief vitals, the oldest first. */
   readonly streams: readonly StreamVitals[]
   /** Number of connections and streams omitted. */
   readonly leftOut: number
-  /** Traffic with other trees, at most 256. Older builds omit the field. */
-  readonly traffic?: readonly TrafficVitals[]
+  /** The actor's pools, services and topics: at most 256, the oldest first. */
+  readonly patterns: readonly PatternStats[]
+  /** Traffic with other trees, at most 256. */
+  readonly traffic: readonly TrafficVitals[]
   /** The id of the version of shipped code that it runs, if any. */
   readonly code?: string
   /** A hosting root's modules that differ from an owner's copy, at most 32. Absent if there are none. */
@@ -90,7 +92,7 @@ export interface ConnectionVitals {
   readonly since: number
   /** Whether the connection goes through a relay. */
   readonly relayed: boolean
-  /** That relay. Absent for a direct connection, and in releases before 0.7.0. */
+  /** That relay. Absent for a direct connection. */
   readonly relay?: ActorRef
   readonly streams: number
   /** Round-trip time. Null if it was not requested or the peer did not answer in time. */
@@ -110,12 +112,4 @@ export interface StreamVitals {
   readonly credit: { readonly items: number; readonly bytes: number }
   /** Items received but not yet consumed. */
   readonly queued: number
-}
-
-/** The version of greenroom that an actor runs, for display. 0.2.0 calls itself 0.1.0, but also reports its cores. */
-export function greenroomVersionOf({
-  versions: { greenroom },
-  cores,
-}: Pick<ActorVitals, 'versions' | 'cores'>): string {
-  return greenroom === '0.1.0' && cores !== undefined ? '0.2.0' : greenroom
 }

@@ -12,7 +12,6 @@ import { ask } from '../../rpc/functions/define-builtin.ts'
 import type { PeerTraffic } from '../../rpc/wire/wire.ts'
 import { roundTripType, VITALS } from '../events/builtins.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { creditTotals } from '../../telemetry/reading.ts'
 import { type ActorRuntime, currentRuntime } from '../runtime/actor-runtime.ts'
 import { featuresOf } from '../runtime/feature.ts'
 import type { RuntimeOptions } from '../runtime/runtime-options.ts'
@@ -130,7 +129,8 @@ export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, b
       totals: {
         connections: connections.length,
         circuits: network.circuits(),
-        ...creditTotals(streams),
+        creditItems: streams.reduce((sum, { credit }) => sum + credit.items, 0),
+        creditBytes: streams.reduce((sum, { credit }) => sum + credit.bytes, 0),
         patterns: runtime.patterns.totals(),
       },
     }),

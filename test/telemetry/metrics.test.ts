@@ -146,7 +146,7 @@ describe('the text for Prometheus', () => {
   // Security: Inject metrics through names
   test('cannot be given forged lines by an actor', () => {
     const evil = readingOf('evil"} 1\nforged_metric{x="', { 'film#"}\nforged 1': 1 })
-    const lying = { ...evil, connections: { length: '1\nforged 2' } as unknown as unknown[] }
+    const lying = { ...evil, totals: { ...evil.totals!, connections: '1\nforged 2' as unknown as number } }
     expect(prometheusText([lying], 0)).not.toMatch(/^forged/m)
   })
 })

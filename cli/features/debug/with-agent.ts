@@ -7,7 +7,7 @@ import { startDebugNode } from '../../../features/debug/debug-node.ts'
 import { AGENT_START_MS } from '../../../features/debug/limits.ts'
 import type { DebugRequest, Purpose } from '../../../features/debug/protocol.ts'
 import { proveSameUser } from '../../../features/debug/same-user.ts'
-import { AgentClient, unwrapped, withUpgradeAdvice } from '../../../features/debug/viewer/agent-client.ts'
+import { AgentClient, unwrapped } from '../../../features/debug/viewer/agent-client.ts'
 import type { Target } from '../../../rpc/caller/target.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { DEBUG, DEBUG_CHILD } from '../../../features/debug/builtins.ts'
@@ -29,9 +29,7 @@ export async function withAgent<T>(
 ): Promise<T> {
   const target = await failAfter(AGENT_START_MS, async () => await requestAgent(meshView, member, purpose))
   await using agent = new AgentClient(meshView.observer.portal({ ...member, ...target }))
-  const mayPause = await agent.call('mayPause').catch((error: unknown) => {
-    throw withUpgradeAdvice(target, error)
-  })
+  const mayPause = await agent.call('mayPause')
   if (mayPause || purpose === 'stuck' || purpose === 'profile') return await body(agent)
   // A root relays for its own agent, which ends with a pause. So the agent dials this machine instead.
   const { ledger, rendezvous } = await openMesh(meshView.mesh)
@@ -70,13 +68,7 @@ async function requestAgent(meshView: MeshView, member: MemberSnapshot, purpose:
     if (parent !== undefined && (await answers(parent)))
       return await ask(meshView.portal(parent), DEBUG_CHILD, request, member.id).catch(askIfRefused)
   } catch (remote) {
-    const error = unwrapped(remote)
-    if ((error as { code?: unknown }).code !== 'NOT_EXPOSED') throw error
-    throw new CommandError(
-      'DEBUG_FAILED',
-      EXIT.failed,
-      `${member.name} runs a release of greenroom without the debugger: update it`,
-    )
+    throw unwrapped(remote)
   }
   const noRoute = failures.find(({ cause }) => cause instanceof NoRoute)
   if (noRoute !== undefined) throw noRoute

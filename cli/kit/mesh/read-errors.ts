@@ -1,4 +1,4 @@
-import { NotExposed, type Portal, RemoteActorError } from '../../../index.ts'
+import type { Portal } from '../../../index.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { ERRORS, type RecentError } from '../../../nursery/events/builtins.ts'
 import { isNotGranted } from '../../../rpc/access/decide.ts'
@@ -20,7 +20,6 @@ export async function readErrors(portal: Portal, stats: ActorStats): Promise<Err
   } catch (error) {
     currentScope().throwIfCancelled()
     if (isNotGranted(error)) return { recent: [], missing: "reading its errors needs the right 'logs'" }
-    const isOld = (error instanceof RemoteActorError ? error.cause : error) instanceof NotExposed
-    return { recent: [], missing: isOld ? 'its release of greenroom keeps no errors' : describeFailure(error) }
+    return { recent: [], missing: describeFailure(error) }
   }
 }

@@ -57,9 +57,9 @@ export function completedBy(figures: PatternStats): number {
 }
 
 function patternRates(before: ActorVitals, after: ActorVitals, overMs: number): Rates['patterns'] {
-  const counted = new Map(before.patterns?.map((one) => [patternKey(one), completedBy(one)]))
+  const counted = new Map(before.patterns.map((one) => [patternKey(one), completedBy(one)]))
   const rates: Record<string, number> = {}
-  for (const one of after.patterns ?? []) {
+  for (const one of after.patterns) {
     const key = patternKey(one)
     rates[key] = (Math.max(0, completedBy(one) - (counted.get(key) ?? 0)) * 1_000) / overMs
   }
@@ -67,8 +67,8 @@ function patternRates(before: ActorVitals, after: ActorVitals, overMs: number): 
 }
 
 function trafficRates(before: ActorVitals, after: ActorVitals, overMs: number): Rates['traffic'] {
-  const counted = new Map(before.traffic?.map((one) => [one.root, one]))
-  return (after.traffic ?? []).map((one) => {
+  const counted = new Map(before.traffic.map((one) => [one.root, one]))
+  return after.traffic.map((one) => {
     const rate = (field: 'calls' | 'bytesSent' | 'bytesReceived'): number =>
       (Math.max(0, one[field] - (counted.get(one.root)?.[field] ?? 0)) * 1_000) / overMs
     return { root: one.root, calls: rate('calls'), bytesSent: rate('bytesSent'), bytesReceived: rate('bytesReceived') }

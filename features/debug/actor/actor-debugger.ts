@@ -16,7 +16,7 @@ import type { ActorProcess } from '../../../nursery/process/actor-process.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { requesterOf } from '../../../nursery/runtime/requester.ts'
 import { AGENT_START_MS } from '../limits.ts'
-import { CAPTURE_SCRIPT, type DebugRequest, type Frame } from '../protocol.ts'
+import { type AgentTarget, CAPTURE_SCRIPT, type DebugRequest, type Frame } from '../protocol.ts'
 import { proveSameUser } from '../same-user.ts'
 import type { DebugSettings } from '../settings.ts'
 import { unwrapped } from '../viewer/agent-client.ts'
@@ -111,7 +111,7 @@ export class ActorDebugger implements DebugHooks {
   }
 
   /** Serves the built-in `debug`. Returns the address of the agent. */
-  async admit(peer: string, given: unknown): Promise<Target> {
+  async admit(peer: string, given: unknown): Promise<AgentTarget> {
     const runtime = this.#runtime
     const request = await authorise(runtime, this.#settings, peer, given).catch((error: unknown) => {
       // The terminal for which calls wait will not come.
@@ -155,7 +155,7 @@ export class ActorDebugger implements DebugHooks {
         'DEBUG_REFUSED',
         'only the actors of a program that runs with debug can use its terminal',
       )
-    await this.#enrol(agent as Target)
+    await this.#enrol(agent as AgentTarget)
   }
 
   wrap(exposed: ExposedFunction): ExposedFunction {
@@ -205,7 +205,7 @@ export class ActorDebugger implements DebugHooks {
     this.#attaching = undefined
   }
 
-  async #enrol(agent: Target): Promise<void> {
+  async #enrol(agent: AgentTarget): Promise<void> {
     if (!this.hasTerminal) return
     const via = this.#terminal?.via
     if (via === undefined) await this.#agent?.calls.call('showInTerminal', agent)

@@ -13,6 +13,7 @@ import { requesterOf } from '../../../nursery/runtime/requester.ts'
 import { MAX_HOLD_TARGETS } from '../limits.ts'
 import { PortCalls } from '../port-calls.ts'
 import {
+  type AgentTarget,
   type ActorCalls,
   type AgentCalls,
   INSPECTOR_ENTRY,
@@ -76,7 +77,7 @@ export class AgentThread {
     process.on('exit', this.#disconnect)
   }
 
-  async admit(viewer: string, by: Operator, meetAt: readonly Target[]): Promise<Target> {
+  async admit(viewer: string, by: Operator, meetAt: readonly Target[]): Promise<AgentTarget> {
     this.#admitted += 1
     this.#requesters.set(viewer, by)
     return await this.calls.call('admit', viewer, this.#updateGrants(viewer, by), meetAt)

@@ -30,7 +30,6 @@ import {
   type AgentTarget,
   TERMINAL_FLAGS,
 } from '../protocol.ts'
-import { withUpgradeAdvice } from '../viewer/agent-client.ts'
 import type { ProgramTerminal } from '../viewer/program-terminal.ts'
 import { captureHeap, captureProfile, captureStack } from './captures.ts'
 import { InspectorSession } from './inspector-session.ts'
@@ -130,10 +129,8 @@ class Agent {
         await renewSecrets()
         this.#terminal ??= new (await import('../viewer/program-terminal.ts')).ProgramTerminal()
         const target = agent ?? { ...self, meetAt: [] }
-        await this.#meet(target.meetAt ?? [])
-        await this.#terminal.attach(this.#node.rpc.portal(target)).catch((error: unknown) => {
-          throw withUpgradeAdvice(target, error)
-        })
+        await this.#meet(target.meetAt)
+        await this.#terminal.attach(this.#node.rpc.portal(target))
         return self
       },
       shareTerminal: (flags) => {

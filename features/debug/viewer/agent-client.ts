@@ -4,7 +4,7 @@ import { LoopTimer } from '../../../node/scopes/loop-timer.ts'
 import type { Portal } from '../../../rpc/caller/portal.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { DEBUG_LEASE_MS, DEBUG_RENEW_MS } from '../limits.ts'
-import { AGENT_NAMESPACE, type AgentService, type AgentTarget } from '../protocol.ts'
+import { AGENT_NAMESPACE, type AgentService } from '../protocol.ts'
 
 type Result<Name extends keyof AgentService> = Awaited<ReturnType<AgentService[Name]>>
 type Item<Name extends keyof AgentService> = Result<Name> extends AsyncIterable<infer T> ? T : never
@@ -14,19 +14,6 @@ const LEAVE_MS = 1_000
 /** Unwraps a remote error of greenroom's own, so that the user sees its code and message. */
 export function unwrapped(error: unknown): unknown {
   return error instanceof RemoteActorError && error.cause instanceof GreenroomError ? error.cause : error
-}
-
-/** Names the cure if the first call fails to reach an agent that is too old to use a relay. */
-export function withUpgradeAdvice({ name, meetAt }: AgentTarget, cause: unknown): unknown {
-  // A failed renewal may end the session first.
-  const isLost = cause instanceof GreenroomError && ['ACTOR_DIED', 'DEBUG_FAILED'].includes(cause.code)
-  if (meetAt !== undefined || !isLost) return cause
-  const why = 'it runs 0.7.0 or older, which cannot be debugged through a relay'
-  return new GreenroomError(
-    'DEBUG_FAILED',
-    `the debug agent of ${name} cannot be dialled, and ${why}: upgrade greenroom where ${name} runs`,
-    { cause },
-  )
 }
 
 /** A viewer's session with one agent. It renews the lease until it is disposed. */

@@ -6,7 +6,6 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { ROOT_IS_UP } from '../../support/lines.ts'
 import { type Program, startProgram } from '../../support/program.ts'
-import { releasedBuild } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import type { Ran } from '../support/greenroom.ts'
 
@@ -17,13 +16,13 @@ const LONG = { timeout: deadline(600_000) }
 /** The peer id of a member that is not running. */
 const ABSENT = '12D3KooWSvJCWnWCcqdn4dBEPAmPC4WvWmeHKXHJKS8gd53EgTi4'
 
-/** A machine with its own files, which runs the command of this build or of a released one. */
-function machine(name: string, build?: string) {
-  const file = build === undefined ? new URL('../../../cli/index.ts', import.meta.url) : join(build, 'cli/index.ts')
+/** A machine with its own files. */
+function machine(name: string) {
+  const file = new URL('../../../cli/index.ts', import.meta.url)
   const env = { XDG_RUNTIME_DIR: join(dir.path, name), XDG_STATE_HOME: join(dir.path, name, 'state') }
   mkdirSync(env.XDG_RUNTIME_DIR, { mode: 0o700 })
   const start = async (...args: string[]): Promise<Program> =>
-    await startProgram(file, { args, env: { ...env, GREENROOM_MESH: 'studio' }, fromModules: build !== undefined })
+    await startProgram(file, { args, env: { ...env, GREENROOM_MESH: 'studio' } })
   const run = async (...args: string[]): Promise<Ran> => {
     const program = await start(...args)
     const { code } = await program.waitForExit(60_000)
@@ -58,14 +57,13 @@ function expectAll(results: readonly Ran[], code: number, stderr: RegExp): void 
   expect(results).toMatchObject(results.map(() => ({ code, stderr: expect.stringMatching(stderr) })))
 }
 
-test.each(['this build', '0.2.0'] as const)('changes succeed while no root runs, in %s', LONG, async (release) => {
-  const build = release === '0.2.0' ? await releasedBuild(release) : undefined
-  const [server, laptop] = [machine('server', build), machine('laptop', build)]
+test('changes succeed while no root runs', LONG, async () => {
+  const [server, laptop] = [machine('server'), machine('laptop')]
   await using peer = await server.up()
   await laptop.run('join', await server.invite())
   await stop(peer)
   for (const where of [laptop, server])
-    expectAll(await where.change(), 0, build === undefined ? /only stored on this machine: no running root/ : /^/)
+    expectAll(await where.change(), 0, /only stored on this machine: no running root/)
 })
 
 test('changes exit with 3 while the only root is frozen, here or on another machine', LONG, async () => {

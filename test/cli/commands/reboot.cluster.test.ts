@@ -4,7 +4,7 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { Machine } from '../../support/machine.ts'
-import { releasedBuild } from '../../support/released.ts'
+import { lastReleaseBuild } from '../../support/last-release.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { expectMembers, secretOf, STOLEN } from '../support/reboot.ts'
 
@@ -38,13 +38,13 @@ describe('a founder', () => {
   })
 })
 
-describe('with the first release on the same machine', () => {
+describe('with the last release on the same machine', () => {
   let build: string
   beforeAll(async () => {
-    build = await releasedBuild()
+    build = await lastReleaseBuild()
   }, INSTALL_MS)
 
-  test('its mesh is migrated whole, and both builds open it after a reboot', async () => {
+  test('both builds open its mesh after a reboot', async () => {
     const a = machine('a')
     const old = a.with({ build })
     const before = await old.up('a')

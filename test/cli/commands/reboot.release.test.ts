@@ -22,7 +22,7 @@ import { execute, INSTALL_MS } from '../../support/installed.ts'
 import { Machine } from '../../support/machine.ts'
 import { Mount } from '../../support/mount.ts'
 import { QUIET } from '../../support/quiet.ts'
-import { releasedBuild } from '../../support/released.ts'
+import { lastReleaseBuild } from '../../support/last-release.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { expectMembers, secretOf, STOLEN } from '../support/reboot.ts'
 
@@ -149,10 +149,10 @@ describe('a founder', () => {
   })
 })
 
-describe('with the first release on the same machine', () => {
+describe('with the last release on the same machine', () => {
   let build: string
   beforeAll(async () => {
-    build = await releasedBuild()
+    build = await lastReleaseBuild()
   }, INSTALL_MS)
 
   test.each(['old', 'new'])(
@@ -161,11 +161,9 @@ describe('with the first release on the same machine', () => {
       const a = machine('a')
       const [founder, other] = first === 'old' ? [a.with({ build }), a] : [a, a.with({ build })]
       const peer = await founder.up('a')
-      expect(await other.fail(...UP)).toMatch(
-        new RegExp(`process ${peer.pid} is the (resident root|peer of this host)`),
-      )
+      expect(await other.fail(...UP)).toMatch(new RegExp(`process ${peer.pid} is the resident root`))
       for (const one of [other, founder])
-        expect(JSON.parse(await one.run('rotate', '--json'))).toMatchObject({ told: ['a'] })
+        expect(JSON.parse(await one.run('rotate', '--json'))).toMatchObject({ confirmed: ['a'] })
       await other.run('ban', STOLEN)
       expect(await founder.run('ban', '--json')).toContain(STOLEN)
       await machine('b').run('join', await other.invite(peer, '--uses', '1'))
@@ -174,41 +172,42 @@ describe('with the first release on the same machine', () => {
       expect(readdirSync(a.state)).toEqual([])
     },
   )
+})
 
-  test('a rotation and a ban that only its running peer heard of are saved by the next command', async () => {
-    const [a, b] = [machine('a'), machine('b')]
-    const before = await a.with({ build }).up('a')
-    await b.run('join', await a.invite(before))
-    await b.run('ban', STOLEN)
-    await b.run('rotate')
-    await eventually('the old peer has the new secret', () => secretOf(a) === secretOf(b))
-    await expectMembers(a, 'a')
-    await before.stop()
-    a.clearRuntime()
-    const after = await a.up('a')
-    expect([after.id, secretOf(a)]).toEqual([before.id, secretOf(b)])
-    expect(await a.run('ban', '--json')).toContain(STOLEN)
-    await after.stop()
-  })
+describe('a mesh that is only in the runtime folder', () => {
+  /** Runs a step while the state directory is unusable, so that it stores what 0.1.0 did. */
+  async function withoutState(one: Machine, step: () => Promise<void>): Promise<void> {
+    mkdirSync(one.state, { recursive: true })
+    chmodSync(one.state, 0o755)
+    await step()
+    expect(readdirSync(one.state).filter((name) => name.endsWith('.json'))).toEqual([])
+    chmodSync(one.state, 0o700)
+  }
 
-  test('two meshes that it founded under one name both open, and leaving one keeps the other', async () => {
+  test('opens beside another of the same name, and leaving one keeps the other', async () => {
     const a = machine('a')
     const machines = [a, a.with(CRON)]
-    const peers = await Promise.all(machines.map(async (one, i) => await one.with({ build }).up(`peer${i}`)))
+    await withoutState(a, async () => {
+      for (const [i, one] of machines.entries()) await (await one.up(`peer${i}`)).stop()
+    })
+    const peers = []
+    for (const [i, one] of machines.entries()) peers.push(await one.up(`peer${i}`))
     for (const [i, one] of machines.entries()) expect(await one.members()).toEqual([`peer${i}`])
     await a.with(CRON).run('leave')
-    expect(await a.with(CRON).run('rotate', '--json')).toContain('epoch')
     expect(await a.members()).toEqual(['peer0'])
     for (const peer of peers) await peer.stop()
   })
 
-  test.runIf(canMount)("a cron job that is first to migrate takes the session's mesh (needs root)", async () => {
+  test.runIf(canMount)("is the session's, even if a cron job is first to migrate it (needs root)", async () => {
     const a = machine('a')
-    const peer = await a.with({ build }).up('a')
+    await withoutState(a, async () => await (await a.up('a')).stop())
+    const secret = secretOf(a)
     const session = `/run/user/${process.getuid?.()}`
     const command = mounting(`mount -t tmpfs none /run; mkdir -p ${session}; mount --bind '${a.home}/run' ${session}`)
-    expect(await a.with({ ...CRON, command }).members()).toEqual(['a'])
-    await peer.stop()
+    await (await a.with({ ...CRON, command }).up('a')).stop()
+    a.clearRuntime()
+    await (await a.up('a')).stop()
+    expect(secretOf(a)).toBe(secret)
   })
 })
 

@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import type { Page } from 'playwright-core'
 import { describe, expect, test } from 'vitest'
 import { whyNoNetwork } from '../../hosts/support/network.ts'
-import { asPackage } from '../../package/support/builds.ts'
 import { hasChromium } from '../../support/browser.ts'
 import { deadline } from '../../support/headroom.ts'
 import { DASHBOARD_ADDRESS, ROOT_IS_UP } from '../../support/lines.ts'
@@ -135,7 +134,7 @@ describe.skipIf(!hasChromium || whyNoNetwork() !== undefined)('greenroom demo, i
   })
 
   test('names the cure for each host that takes no part, and takes a host in once it has granted', LONG, async () => {
-    const stage = await Stage.open('released', 'closed', 'guarded', 'old')
+    const stage = await Stage.open('open', 'closed', 'guarded')
     const closed = await stage.up('closed', [])
     await stage.inviteAll('closed')
     const local = await startDemo(stage)
@@ -143,12 +142,10 @@ describe.skipIf(!hasChromium || whyNoNetwork() !== undefined)('greenroom demo, i
     await local.waitForLine('no display', STEP_MS)
     await interrupt(local)
 
-    await stage.up('released', ['--allow-code'], (await asPackage('0.5.0')).command)
-    await stage.up('old', ['--allow-code'], (await asPackage('0.4.0')).command)
+    await stage.up('open', ['--allow-code'])
     const guarded = await stage.up('guarded', ['--allow-code', '--grants', 'required'])
-    const demo = await startDemo(stage, 'released')
+    const demo = await startDemo(stage, 'open')
     await demo.waitForLine(/^closed takes no part.*--allow-code/, STEP_MS)
-    await demo.waitForLine(/^old takes no part.*0\.4\.0: upgrade/, STEP_MS)
     const refusal = await demo.waitForLine(/^guarded takes no part.*greenroom grant/, STEP_MS)
     const [id] = /12D3KooW\w+/.exec(await stage.greenroom('laptop', 'can'))!
     const cure = /'greenroom (grant .+?)'/.exec(refusal)![1]!.replace('ID', id)
@@ -157,10 +154,10 @@ describe.skipIf(!hasChromium || whyNoNetwork() !== undefined)('greenroom demo, i
     await demo.waitForLine('guarded takes part', STEP_MS)
     await using browser = await stage.launchBrowser()
     const page = await openPage(browser, await addressOf(demo))
-    await showsWork(page, 'released', 'guarded')
+    await showsWork(page, 'open', 'guarded')
     await page.keyboard.press('8')
-    // Every pair of the five roots is connected. Only the old releases can report the connection between them.
-    await page.locator('svg .connection').nth(9).waitFor({ state: 'attached' })
+    // Every pair of the four roots is connected.
+    await page.locator('svg .connection').nth(5).waitFor({ state: 'attached' })
     expect(stage.pids('closed')).toEqual([closed.pid])
 
     guarded.kill('SIGTERM')

@@ -1,12 +1,9 @@
-import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { joinMesh, openNursery, waitForActor } from '../../../index.ts'
 import { runChaos } from '../../../testing/index.ts'
-import { greenroom } from '../../cli/support/greenroom.ts'
+import { greenroom, startGreenroom } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
-import { startProgram } from '../../support/program.ts'
-import { releasedBuild } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { chaos, expectFaultToUndoItself, STUDIO, UP, up } from './support.ts'
 
@@ -19,10 +16,8 @@ test('a partition undoes itself after the command is killed', LONG, async () => 
   await expectFaultToUndoItself('partition')
 })
 
-test('roots without allowChaos, and of the first release, take no fault', LONG, async () => {
-  await using _berlin = await up(
-    startProgram(join(await releasedBuild(), 'cli/index.ts'), { args: UP, fromModules: true }),
-  )
+test('roots without allowChaos take no fault', LONG, async () => {
+  await using _berlin = await up(startGreenroom(...UP))
   {
     await using _home = await joinMesh(STUDIO)
     expect(await greenroom(...chaos('--seed 1'))).toMatchObject({

@@ -9,7 +9,7 @@ import { watchLeftovers } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { ROOT_IS_UP } from '../../support/lines.ts'
 import { startProgram } from '../../support/program.ts'
-import { releasedBuild } from '../../support/released.ts'
+import { lastReleaseBuild } from '../../support/last-release.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { announce, price, priceAt, priceThrough, shop } from './fixtures/shop.ts'
 import { type Machine, machineIn, refusalOf, startMember } from './support/members.ts'
@@ -120,22 +120,23 @@ test('spawning and pools need the right spawn, and its end stops the actors', as
   await expectNothingLeft()
 })
 
-test('the first release shares the mesh, but cannot call, borrow or host for a tree that requires grants', async () => {
-  const cli = join(await releasedBuild(), 'cli/index.ts')
+test('a host of the last release guards an actor of a tree that requires grants, and honours our observer', async () => {
+  const cli = join(await lastReleaseBuild(), 'cli/index.ts')
   const env = { ...machine('a'), GREENROOM_SECRET_FILE: '' }
   moveTo(env)
-  await using _joined = await joinMesh({ name: 'shop', modules: [shop], grants: 'required', profile: 'lan' })
-  const args = ['up', '--name', 'old', '--listen', '/ip4/127.0.0.1/tcp/0', '--allow-spawn']
+  await using _joined = await joinMesh({ mesh: 'studio', name: 'shop', grants: 'required', profile: 'lan' })
+  const listen = ['--listen', '/ip4/127.0.0.1/tcp/0']
+  const args = ['up', '--mesh', 'studio', '--name', 'old', ...listen, '--allow-spawn', '--grants', 'required']
   await using peer = await startProgram(cli, { env, args, fromModules: true })
   await peer.waitForLine(ROOT_IS_UP, 30_000)
-  const old = await waitForActor('old')
-  const [exposed] = await old.describe()
-  await expect(old.call(exposed!.id, old)).rejects.toThrow(`does not expose ${exposed!.id}#portals`)
-  const place = (): Promise<unknown> =>
-    openNursery((nursery) => nursery.startActor('placed', { modules: [shop], on: 'old' }))
-  await eventually('it is refused', async () => String(await place().catch(String)).includes('cannot require grants'))
-  await using cancel = await startProgram(cli, { env, args: ['cancel', 'shop'], fromModules: true })
-  await cancel.waitForLine("the right 'end' is missing", 30_000)
+  await waitForActor('old')
+  await command(env, 0, 'grant', currentActor().id, 'spawn', '--mesh', 'studio')
+  await openNursery(async (nursery) => {
+    await nursery.startActor('placed', { on: 'old' })
+    for (const name of ['old', 'placed'])
+      expect(await command(env, 0, 'describe', name, '--mesh', 'studio')).toContain('greenroom 0.8.0')
+    nursery.cancel()
+  })
 })
 
 test('a warm child requires grants, and takes faults only under the right chaos', async () => {

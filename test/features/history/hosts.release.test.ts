@@ -12,7 +12,6 @@ import { deadline } from '../../support/headroom.ts'
 import { ROOT_IS_UP } from '../../support/lines.ts'
 import { Machine } from '../../support/machine.ts'
 import type { Program } from '../../support/program.ts'
-import { releasedBuild } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { keepChild, note, price, shop } from './fixtures/shop.ts'
 import { openStore, readAll, STUDIO, untilRecorded } from './support.ts'
@@ -146,40 +145,23 @@ test('a silent root is recorded as suspected and then as dead', LONG, async () =
   await stop(peer)
 })
 
-test(
-  'a host of the first release runs actors for a root with history, is named as missing, and prints new acts',
-  LONG,
-  async () => {
-    const build = await releasedBuild()
-    const berlin = machine('berlin').with({ build })
-    const { peer } = await found(berlin)
-    {
-      await using _ = await joinMesh({ ...STUDIO, history: true })
-      await untilHosts(1)
-      const failing = openNursery(async (nursery) => {
-        await nursery.startActor('clerk', { on: 'berlin' })
-        price('gold')
-      })
-      await expect(failing).rejects.toThrow(/^no price for gold$/)
-      expect(await explainActor('clerk')).toMatchObject({
-        cause: { why: 'RangeError: no price for gold' },
-        gaps: [{ missing: 'off', why: expect.stringContaining('berlin') }],
-      })
-      const { events, self } = currentRuntime()
-      const act = { type: 'act', by: { ...self, observer: false }, target: self } as const
-      events.emit({ ...act, act: 'drain', why: 'a deploy' })
-      events.emit({ ...act, act: 'debug', what: 'prompt' })
-      events.emit({ ...act, act: 'fault', what: 'kill' })
-      expect(await berlin.run('events', '--timeout', '20s')).toMatch(
-        /cancels .*: drain, because: a deploy[^]*calls .*: debug \(prompt\)[^]*kills .*: fault \(kill\)/,
-      )
-      expect(await machine('berlin').run('events', '--timeout', '20s')).toMatch(
-        /drains [^:]*, because: a deploy[^]*debugs .*: prompt[^]*injects a fault into .*: kill/,
-      )
-    }
-    await stop(peer)
-  },
-)
+test('a host without history runs actors for a root with history, and is named as missing', LONG, async () => {
+  const { peer } = await found(machine('berlin'), '--no-history')
+  {
+    await using _ = await joinMesh({ ...STUDIO, history: true })
+    await untilHosts(1)
+    const failing = openNursery(async (nursery) => {
+      await nursery.startActor('clerk', { on: 'berlin' })
+      price('gold')
+    })
+    await expect(failing).rejects.toThrow(/^no price for gold$/)
+    expect(await explainActor('clerk')).toMatchObject({
+      cause: { why: 'RangeError: no price for gold' },
+      gaps: [{ missing: 'off', why: expect.stringContaining('berlin') }],
+    })
+  }
+  await stop(peer)
+})
 
 test('offering a copy to a root without history is not a failed call', LONG, async () => {
   const { peer } = await found(machine('berlin'), '--no-history')

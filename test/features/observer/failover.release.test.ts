@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { observeMesh } from '../../../index.ts'
 import { issueGrant, machineId, revokeGrant } from '../../../admin.ts'
@@ -6,9 +5,7 @@ import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
-import { startProgram } from '../../support/program.ts'
-import { QUIET } from '../../support/quiet.ts'
-import { releasedBuild } from '../../support/released.ts'
+import { lastReleaseBuild } from '../../support/last-release.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { collect } from './support/collect.ts'
 import { expectFailover, startRoot, stopRoots } from './support/failover.ts'
@@ -24,12 +21,8 @@ test.each(['SIGTERM', 'SIGKILL'] as const)('followers miss nothing when their ga
   await expectFailover(signal)
 })
 
-test.each([
-  ['0.1.0', 'SIGSTOP'],
-  ['0.2.0', 'SIGSTOP'],
-  ['0.2.0', 'SIGTERM'],
-] as const)('followers miss nothing when a gate of release %s gets %s', LONG, async (release, signal) => {
-  await expectFailover(signal, await releasedBuild(release))
+test('followers miss nothing when a gate of the last release freezes', LONG, async () => {
+  await expectFailover('SIGSTOP', await lastReleaseBuild())
 })
 
 test('a follower reports that the only root is frozen, and continues when it thaws', LONG, async () => {
@@ -69,38 +62,6 @@ test(
     await stopRoots(gate, frozen)
   },
 )
-
-test.each(['0.1.0', '0.2.0'] as const)(
-  'an observer of release %s reads a tree with a frozen child',
-  LONG,
-  async (release) => {
-    const command = join(await releasedBuild(release), 'cli/index.ts')
-    await using tree = await startTree()
-    tree.signal('grandchild', 'SIGSTOP')
-    for (const [what, expected] of [
-      ['logs', 'child is ready'],
-      ['events', 'has started child'],
-    ] as const) {
-      await using old = await startProgram(command, { args: [what, '--mesh', 'studio'], fromModules: true })
-      expect(await old.waitForExit(30_000)).toMatchObject({ code: 0 })
-      expect({ stdout: old.stdout.join('\n'), stderr: old.stderr }).toEqual({
-        stdout: expect.stringContaining(expected),
-        stderr: QUIET,
-      })
-    }
-  },
-)
-
-test('past logs of a root of release 0.2.0 arrive without a gap', LONG, async () => {
-  await using old = await startRoot('old', await releasedBuild('0.2.0'))
-  await using observer = await observeMesh(STUDIO)
-  expect(await Array.fromAsync(observer.logs({ level: 'warn', timeoutMs: 20_000 }))).toMatchObject([
-    { text: 'old is ready' },
-  ])
-  const { id } = await issueGrant({ ...STUDIO, to: await machineId(STUDIO), can: 'see' })
-  expect(await revokeGrant(id, STUDIO)).toMatchObject({ confirmed: [{ name: 'old' }], unconfirmed: [] })
-  await stopRoots(old)
-})
 
 test('a cancel fails with NOT_ENDED when a child and its parent are frozen', LONG, async () => {
   await using tree = await startTree()

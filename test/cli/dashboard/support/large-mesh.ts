@@ -12,7 +12,7 @@ export class LargeMesh {
   readonly failures = new Map<string, Error>()
   /** Sent before the log lines. */
   readonly gaps: object[] = []
-  /** By root. The others answer as a release that has none. */
+  /** By root. */
   readonly arrivals = new Map<string, DiscoverySnapshot['arrivals']>()
   /** How many snapshots the roots were asked for. */
   looks = 0
@@ -85,7 +85,7 @@ export class LargeMesh {
     const neighbours = [roots.at(place - 1), roots[(place + 1) % roots.length]]
     return {
       links: [...neighbours, ...this.members.filter(({ parent }) => parent === id)],
-      arrivals: this.arrivals.get(id),
+      arrivals: this.arrivals.get(id) ?? [],
     }
   }
 
@@ -103,7 +103,7 @@ export class LargeMesh {
       arch: 'x64',
       pid: index,
       logLevel: 'info',
-      versions: { greenroom: '0.1.0', node: '24.2.0', program: null },
+      versions: { greenroom: '1.2.3', node: process.versions.node, program: null },
       cpu: { share: 0.02 },
       memory: { rssBytes: 90e6, heapUsedBytes: 20e6 },
       eventLoop: { delayMs: null },
@@ -112,6 +112,7 @@ export class LargeMesh {
       streams: [],
       connections: [],
       leftOut: 0,
+      patterns: [],
       traffic: root === member.root ? [] : [{ root, calls: started, bytesSent: 90 * started, bytesReceived: 0 }],
       stats: { since: 0, uptimeMs, served: calls, made: calls, functions: [], bytes: {}, streams: {} },
     }
