@@ -200,98 +200,10 @@ export { singleton, type SingletonOptions, type SingletonRun } from './discovery
 export { runOnArbiter, type RunOnArbiterOptions } from './nursery/run-on-arbiter.ts'
 
 // # Specialist names
-// These were released before the sub-paths, so they stay. Add no more here.
-
-// Also in greenroom/admin.
-export { acceptInvitation } from './features/joining/accept-invitation.ts'
-export { invite, type InviteOptions } from './features/joining/invite.ts'
-export { leaveMesh } from './startup/root/leave-mesh.ts'
-export { residentRootOf, runResidentRoot, type ResidentRoot } from './startup/root/resident-root.ts'
-export { bannedMembers, banMember, unbanMember, type BanOptions } from './discovery/admission/ban-member.ts'
-export type { BannedMember } from './discovery/records/ban.ts'
-export type { Confirmations } from './discovery/admission/confirmations.ts'
-export { knownMeshes, type KnownMesh } from './discovery/admission/known-meshes.ts'
-export { rotateSecret, type RotateResult, type RotateOptions } from './discovery/admission/rotate-secret.ts'
-export { acceptGrant, issueGrant, listGrants, machineId, revokeGrant } from './features/grant-admin/grants.ts'
-export type { GrantInfo } from './features/grants/grant-info.ts'
-export type {
-  GrantMeshOptions,
-  GrantOptions,
-  IssuedGrant,
-  RevokeOptions,
-  RevokeResult,
-} from './features/grant-admin/grant-options.ts'
-
-// Also in greenroom/observe.
-export { getConsoleLog, type Log, type LogLevel } from './node/actor/log.ts'
-export type { LogLine } from './node/actor/log-buffer.ts'
-export { setLogLevel, type LogLevelOptions } from './features/observer/set-log-level.ts'
-export { breakpoint } from './features/debug/breakpoint.ts'
-export { discovery } from './discovery/lookup/inspect.ts'
-export { describeTree, type TreeOptions } from './nursery/inspect/describe-tree.ts'
-export { readVitals, type VitalsOptions } from './nursery/inspect/read-vitals.ts'
-export { showTree } from './nursery/inspect/show-tree.ts'
-export type {
-  ActionOutcome,
-  EventOptions,
-  FollowOptions,
-  Gap,
-  LogOptions,
-  MeshEvent,
-  MeshObserver,
-  MeshTrees,
-  UnresponsiveActor,
-} from './features/observer/mesh-observer.ts'
-export { observeMesh, type ObserveOptions } from './features/observer/observe-mesh.ts'
-export type {
-  ArbiterSnapshot,
-  ClaimSnapshot,
-  DialSnapshot,
-  DiscoverySnapshot,
-  ElectionSnapshot,
-  EndedSnapshot,
-  LeadershipSnapshot,
-  MemberSnapshot,
-  SelfSnapshot,
-  SnapshotOptions,
-  SuspicionSnapshot,
-} from './discovery/shell/snapshot.ts'
-export type { DiscoveryEvent } from './discovery/lookup/events.ts'
-export type { OperatorAction, Operator, ActorEvent, ActorEventData } from './node/actor/actor-events.ts'
-export type {
-  ActorTree,
-  ChildTree,
-  EndedChild,
-  NurseryTree,
-  ServedCall,
-  PendingWait,
-} from './nursery/events/actor-tree.ts'
-export type { ActorVitals, ConnectionVitals, StaleCodeVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
-export type { ProcessReading } from './node/actor/process-meter.ts'
-export type { EntityStats } from './telemetry/entity-stats.ts'
-export type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-stats.ts'
-export type { HistoryEntry } from './node/history/history-entry.ts'
-export { explainActor, readHistory, recordHistory, verifyHistory } from './features/history/history.ts'
-export type {
-  Explanation,
-  HistoryGap,
-  HistoryOptions,
-  HistorySourceOptions,
-  HistoryVerification,
-} from './features/history/history-types.ts'
-
-// Also in greenroom/store.
-export {
-  type Store,
-  type StoredReceipt,
-  type StoredRow,
-  type StoredTimer,
-  StoreFailed,
-  type StoreRequest,
-  type StoreResult,
-  type StoreWrite,
-  type TimerEntry,
-} from './durable/store/store.ts'
+// These are described under their sub-paths. Add no more here.
+export { invite } from './features/joining/invite.ts'
+export { getConsoleLog } from './node/actor/log.ts'
+export { observeMesh } from './features/observer/observe-mesh.ts'
 
 // # Errors
 // For the cause and the cure of each code, see docs/reference/errors.md.
@@ -318,5 +230,4 @@ export {
   TooManyRestarts,
   type ActorRef,
 } from './node/errors/errors.ts'
-
-export * from './deprecated.ts'
+export { StoreFailed } from './durable/store/store.ts'

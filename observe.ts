@@ -1,25 +1,18 @@
 // greenroom/observe: for tools that inspect a mesh.
-// Released names come through the main entry, which keeps them. Export a new name here alone, from its own file.
+// The main entry checks the Node version and the launcher, and registers the error classes.
+import './index.ts'
 
 // # Observing
 // Logs, trees, vitals and events of running actors. See docs/operations/observing.md.
-export {
-  getConsoleLog,
-  setLogLevel,
-  breakpoint,
-  discovery,
-  describeTree,
-  readVitals,
-  showTree,
-  observeMesh,
-} from './index.ts'
+export { getConsoleLog, type Log, type LogLevel } from './node/actor/log.ts'
+export type { LogLine } from './node/actor/log-buffer.ts'
+export { setLogLevel, type LogLevelOptions } from './features/observer/set-log-level.ts'
+export { breakpoint } from './features/debug/breakpoint.ts'
+export { discovery } from './discovery/lookup/inspect.ts'
+export { describeTree, type TreeOptions } from './nursery/inspect/describe-tree.ts'
+export { readVitals, type VitalsOptions } from './nursery/inspect/read-vitals.ts'
+export { showTree } from './nursery/inspect/show-tree.ts'
 export type {
-  Log,
-  LogLevel,
-  LogLine,
-  LogLevelOptions,
-  TreeOptions,
-  VitalsOptions,
   ActionOutcome,
   EventOptions,
   FollowOptions,
@@ -29,8 +22,11 @@ export type {
   MeshObserver,
   MeshTrees,
   UnresponsiveActor,
-  ObserveOptions,
+} from './features/observer/mesh-observer.ts'
+export { observeMesh, type ObserveOptions } from './features/observer/observe-mesh.ts'
+export type {
   ArbiterSnapshot,
+  ArrivalSnapshot,
   ClaimSnapshot,
   DialSnapshot,
   DiscoverySnapshot,
@@ -41,39 +37,31 @@ export type {
   SelfSnapshot,
   SnapshotOptions,
   SuspicionSnapshot,
-  DiscoveryEvent,
-  OperatorAction,
-  Operator,
-  ActorEvent,
-  ActorEventData,
+} from './discovery/shell/snapshot.ts'
+export type { DiscoveryEvent } from './discovery/lookup/events.ts'
+export type { OperatorAction, Operator, ActorEvent, ActorEventData } from './node/actor/actor-events.ts'
+export type {
   ActorTree,
   ChildTree,
   EndedChild,
   NurseryTree,
   ServedCall,
   PendingWait,
-  ActorVitals,
-  ConnectionVitals,
-  StaleCodeVitals,
-  StreamVitals,
-  ProcessReading,
-  EntityStats,
-  PatternStats,
-  PoolStats,
-  ServiceStats,
-  TopicStats,
-} from './index.ts'
-export type { ArrivalSnapshot } from './discovery/shell/snapshot.ts'
+} from './nursery/events/actor-tree.ts'
+export type { ActorVitals, ConnectionVitals, StaleCodeVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
+export type { ProcessReading } from './node/actor/process-meter.ts'
+export type { EntityStats } from './telemetry/entity-stats.ts'
+export type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-stats.ts'
 
 // # History
 // The signed record of what happened. The functions that read it also work outside an actor. See
 // docs/operations/observing.md#history.
-export { explainActor, readHistory, recordHistory, verifyHistory } from './index.ts'
+export type { HistoryEntry } from './node/history/history-entry.ts'
+export { explainActor, readHistory, recordHistory, verifyHistory } from './features/history/history.ts'
 export type {
-  HistoryEntry,
   Explanation,
   HistoryGap,
   HistoryOptions,
   HistorySourceOptions,
   HistoryVerification,
-} from './index.ts'
+} from './features/history/history-types.ts'

@@ -99,8 +99,8 @@ export default defineConfig({
     ]),
     restrictImports('examples/in-clone/*', []),
     { files: ['test/**'], rules: { 'greenroom/scaled-timeouts': 'error', 'no-restricted-imports': 'off' } },
-    // A fixture may run outside the checkout. Calls have a deprecated option that is named `timeout`.
-    { files: ['test/**/fixtures/**', 'test/deprecated.test.ts'], rules: { 'greenroom/scaled-timeouts': 'off' } },
+    // A fixture may run outside the checkout.
+    { files: ['test/**/fixtures/**'], rules: { 'greenroom/scaled-timeouts': 'off' } },
     restrictImports('discovery/core/**', [
       forbid(['rpc'], 'The pure core knows no calls.'),
       {

@@ -1,10 +1,11 @@
 // greenroom/store: for authors of stores.
-// Released names come through the main entry, which keeps them. Export a new name here alone, from its own file.
+// The main entry checks the Node version and the launcher, and registers the error classes.
+import './index.ts'
 
 // # Stores
 // The interface between entities and a database. You need it only to write
 // docs/reference/stores.md#a-store-of-your-own.
-export { StoreFailed } from './index.ts'
+export { StoreFailed } from './durable/store/store.ts'
 export type {
   Store,
   StoredReceipt,
@@ -14,7 +15,7 @@ export type {
   StoreResult,
   StoreWrite,
   TimerEntry,
-} from './index.ts'
+} from './durable/store/store.ts'
 export type {
   FieldCondition,
   FieldLayout,

@@ -2,7 +2,7 @@ import { checkMetadata, METADATA_OPTIONS, type MetadataOptions } from '../discov
 import { checkActorName } from '../node/input/actor-name.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
-import { readOptions, showGiven, renamedTo, type OptionType, type OptionTypes } from '../node/input/read-options.ts'
+import { readOptions, showGiven, type OptionType, type OptionTypes } from '../node/input/read-options.ts'
 import { checkLogLevel, permanentLogLevel, type LogLevel } from '../node/actor/log.ts'
 import { MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
 import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
@@ -109,8 +109,6 @@ export interface ActorOptions<Args extends unknown[] = AnyArguments> extends Met
    * `Infinity` means the maximum, which suits an actor that supervises others. Default: the nursery's `graceMs`.
    */
   readonly graceMs?: number
-  /** @deprecated Use {@link graceMs}. */
-  readonly shutdownMs?: number
   /**
    * Milliseconds that the actor has to finish its calls after it has left its groups, 0 to 2^31-1. It drains when it or
    * its parent gets SIGTERM, and when its parent drains or calls `leave()`. A cancel does not drain. Default: it drains
@@ -206,7 +204,6 @@ const CHILD_OPTIONS: OptionTypes<Omit<OneShotOptions, 'name'>> = {
   logLevel: option.checkedBy(checkLogLevel),
   drainMs: option.milliseconds(0),
   graceMs: graceType,
-  shutdownMs: renamedTo('graceMs', graceType),
   // Its feature checks it, in `configureChild`.
   store: (value) => value as string,
 }

@@ -30,8 +30,8 @@ const RUN_ON_ARBITER_OPTIONS: OptionTypes<RunOnArbiterOptions> = { name: option.
  * `wan`.
  *
  * A module is served by an actor that runs while this root is the arbiter, supervised with `one-for-one`. Its
- * `statespace.leadership` is `{ term, token }`, unless the root's statespace has that key. `statespace.office` is the
- * deprecated name. Either way, errors are thrown here and cancelling the caller stops the work.
+ * `statespace.leadership` is `{ term, token }`, unless the root's statespace has that key. Either way, errors are
+ * thrown here and cancelling the caller stops the work.
  *
  * With declared electors, two roots never run the work under valid leases at once. Work can still overrun its lease if
  * it ignores cancellation or its root is frozen. Send `leadership.token` with every external write, and have the
@@ -94,7 +94,7 @@ function serve<T>(module: ExposedModule, options: RunOnArbiterOptions): (leaders
   return async ({ term, token }) =>
     await openNursery<T>(
       async (nursery) => {
-        const statespace = { leadership: { term, token }, ...currentActor().statespace, office: { term, token } }
+        const statespace = { leadership: { term, token }, ...currentActor().statespace }
         await nursery.startActor(name, { modules: [module], statespace })
         return undefined as T
       },

@@ -10,7 +10,7 @@ import { SOURCES_FILE } from '../startup/bundle/library-format.ts'
 import { facadeOf, libraryChunks, libraryModule, LOADER, TRACED } from './bundle/library-chunks.ts'
 import { LibraryScript } from './bundle/library-script.ts'
 import { isPackage, LinkedImports } from './bundle/linked-imports.ts'
-import { NODE_ENTRIES, SUB_PATHS } from './bundle/node-entries.ts'
+import { NODE_ENTRIES } from './bundle/node-entries.ts'
 import { readSources } from './bundle/read-sources.ts'
 import { writeLoader } from './bundle/write-loader.ts'
 
@@ -45,7 +45,7 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   const isPackaged = dirname(to) === resolve(from)
   const packages = new LinkedImports()
   const files = modules.map((name) => join(sources, name + extension))
-  const library = new LibraryScript(sources, readSources([...files, join(sources, `deprecated${extension}`)]), packages)
+  const library = new LibraryScript(sources, readSources(files), packages)
   for (const file of files.filter(inEveryActor(sources, extension))) library.add(file)
   // An exported entry leads to the installed modules if one of those is patched.
   const entries = { names: [...modules, COMMAND], extension, exported: isPackaged ? NODE_ENTRIES : [] }
@@ -66,8 +66,8 @@ function inEveryActor(sources: string, extension: string): (file: string) => boo
   const folders = ['features', 'telemetry', 'testing', 'patterns', 'durable', 'deploy'].map((folder) =>
     join(sources, folder, sep),
   )
-  const subPaths = SUB_PATHS.map((name) => join(sources, name + extension))
-  const apart = [...folders, ...subPaths]
+  // The other sub-paths join, because the command needs them. This one would bring the laws of `storeContract`.
+  const apart = [...folders, join(sources, `store${extension}`)]
   // Nearly every command observes, and nearly every named root uses the network's features.
   const common = ['observer', 'network'].map((folder) => join(sources, 'features', folder, sep))
   const isApart = (file: string): boolean => apart.some(contains(file)) && !common.some(contains(file))

@@ -142,7 +142,7 @@ function named(values: readonly string[] = []): Completions {
 }
 
 async function meshNames(): Promise<Completions> {
-  const { knownMeshes } = await import('../../index.ts')
+  const { knownMeshes } = await import('../../admin.ts')
   const known = await knownMeshes()
   return known.map(
     ({ name, programs }) => [name, programs === 0 ? 'no programs here' : `${programs} programs here`] as const,

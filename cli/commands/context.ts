@@ -74,7 +74,7 @@ export async function showContextFile(options: SetupOptions['file']): Promise<vo
 }
 
 async function acceptedMesh(invitation: string): Promise<string> {
-  const { acceptInvitation } = await import('../../index.ts')
+  const { acceptInvitation } = await import('../../admin.ts')
   const { rememberRoots } = await import('../kit/mesh/remember-roots.ts')
   const { mesh, guest } = await acceptInvitation(await givenInvitation(invitation))
   if (guest === undefined) await rememberRoots(mesh)

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import * as greenroom from '../../index.ts'
+import * as greenroom from '../../admin.ts'
 import { meshDataFolder } from '../../features/code/copies/copy-spec.ts'
 import { defaultStore } from '../../durable/store/store-url.ts'
 import { givenInvitation } from '../kit/input/given-invitation.ts'

@@ -28,7 +28,7 @@ export function milliseconds(min: number, max: number = MAX_TIMEOUT_MS): OptionT
 export const boolean: OptionType<boolean> = (value, path) =>
   typeof value === 'boolean' ? value : refuse(path, 'true or false', value)
 
-/** A boolean that released programs may also pass as it comes from the environment, such as `'true'`, `0` or `''`. */
+/** A boolean that may also be passed as it comes from the environment, such as `'true'`, `0` or `''`. */
 export const flag: OptionType<boolean> = (value, path) => {
   const word = typeof value === 'string' || typeof value === 'number' ? String(value).toLowerCase() : undefined
   if (SWITCH_WORDS.on.some((on) => on === word)) return true

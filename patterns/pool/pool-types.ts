@@ -71,8 +71,6 @@ export interface PoolTaskOptions {
    * not count, nor does time in which the caller's event loop is blocked. Default: no timeout.
    */
   readonly timeoutMs?: number
-  /** @deprecated Use {@link timeoutMs}. */
-  readonly timeout?: number
   /**
    * Milliseconds that a cancelled task may take for its clean-up before its worker is killed, 0 to 2^31-1 or
    * `Infinity`. Default: the pool's `graceMs`.
@@ -138,8 +136,6 @@ export interface Pool {
   readonly workers: readonly (ActorRef & {
     /** The hosting root of a worker started with `on`. */
     readonly hostingRoot?: ActorRef | undefined
-    /** @deprecated Use `hostingRoot`. */
-    readonly host: ActorRef | undefined
   })[]
   /**
    * Runs a function on the next free worker, as `portal.run` does on one actor. The arguments are copied when the task

@@ -72,7 +72,7 @@ export async function keepPoolOpen(options: PoolOptions): Promise<Pool> {
 function poolView(scheduler: Scheduler, options: Layered<PoolTaskOptions>): Pool {
   return {
     get workers() {
-      return scheduler.workers.ready.map(({ portal: { name, id }, host }) => ({ name, id, hostingRoot: host, host }))
+      return scheduler.workers.ready.map(({ portal: { name, id }, host }) => ({ name, id, hostingRoot: host }))
     },
     run<F extends AnyFunction>(fn: F, ...args: Parameters<F>) {
       const exposed = exposedFunction(fn)

@@ -1,6 +1,6 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionType, type OptionTypes, renamedTo } from '../../node/input/read-options.ts'
+import { type OptionType, type OptionTypes } from '../../node/input/read-options.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import type { MetaEntries } from '../wire/call-meta.ts'
 
@@ -18,8 +18,6 @@ export interface CallOptions {
    * event loop is blocked. The wait for the function's clean-up, up to `graceMs`, comes on top of it.
    */
   readonly timeoutMs?: number
-  /** @deprecated Use {@link timeoutMs}. */
-  readonly timeout?: number
   /**
    * Declares that the functions are safe to run more than once. A call that loses its connection is then attempted up
    * to 3 times in total, within its scope and timeout. Default: none. Without it, a call is never sent twice. Not
@@ -35,17 +33,13 @@ export interface CallOptions {
 }
 
 const milliseconds = option.milliseconds(0)
-// Released programs may pass a numeric string here.
-const timeoutType: OptionType<number> = (value, path) =>
-  milliseconds(typeof value === 'string' && Number(value) > 0 ? Number(value) : value, path)
 
 export const graceType: OptionType<number> = (value, path) =>
   value === Infinity ? MAX_TIMEOUT_MS : milliseconds(value, path)
 
 export const CALL_OPTIONS: OptionTypes<CallOptions> = {
   signal: option.signal,
-  timeoutMs: timeoutType,
-  timeout: renamedTo('timeoutMs', timeoutType),
+  timeoutMs: milliseconds,
   retry: option.oneOf(['idempotent']),
   graceMs: graceType,
 }
@@ -60,7 +54,7 @@ export const NO_OPTIONS: Layered<object> = { signals: [] }
 
 /**
  * Lays checked options over earlier ones. A signal applies beside the earlier signals; any other option replaces its own.
- * An explicit `undefined` removes an option, and all signals too, which released programs may rely on for clean-up.
+ * An explicit `undefined` removes an option, and all signals too, so that a clean-up can call without them.
  */
 export function layerOptions<Options extends CallOptions>(
   earlier: Layered<Partial<NoInfer<Options>>>,

@@ -204,7 +204,7 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
   return module
 }
 
-/** Only own properties are exposed. Released programs may pass an instance for those, so this does not throw. */
+/** Only own properties are exposed. An instance may be passed for those, so this does not throw. */
 function warnOfMethods(namespace: string, functions: object): void {
   const prototype = Object.getPrototypeOf(functions) as object | null
   if (prototype === null || Object.getPrototypeOf(prototype) === null) return

@@ -22,7 +22,6 @@ export type Kind = 'function' | 'namespace' | 'object' | 'options' | 'error' | '
 
 export interface Entry extends Export {
   readonly declared: Declared
-  /** Without the deprecated ones. */
   readonly members: readonly Member[]
   readonly kind: Kind
 }
@@ -36,7 +35,6 @@ export interface Area {
   readonly entries: readonly Entry[]
   /** Names that its entry file exports too, but that an earlier area describes. */
   readonly borrowed: readonly Export[]
-  readonly deprecated: readonly Export[]
 }
 
 /** @param sources the entry files, by the name that users import */
@@ -46,12 +44,10 @@ export function readAreas(sources: ReadonlyMap<string, Source> = readEntryFiles(
   )
   const areas: Area[] = []
   for (const { title, intro, exports, specifier } of sections.filter((one) => one.title !== SPECIALIST)) {
-    const current = exports.filter(({ declarations }) => !declarations.some(isDeprecated))
-    const borrowed = current.filter(({ declarations }) => locate(areas, declarations[0]))
-    const entries = current.filter((one) => !borrowed.includes(one)).map(toEntry)
-    const deprecated = exports.filter((one) => !current.includes(one))
+    const borrowed = exports.filter(({ declarations }) => locate(areas, declarations[0]))
+    const entries = exports.filter((one) => !borrowed.includes(one)).map(toEntry)
     const file = `${title.toLowerCase().replaceAll(' ', '-')}.md`
-    areas.push({ title, file, specifier, intro, entries, borrowed, deprecated })
+    areas.push({ title, file, specifier, intro, entries, borrowed })
   }
   for (const { title, exports } of sections) if (title === SPECIALIST) requireAreas(exports, areas)
   return areas
@@ -78,10 +74,6 @@ export function locate(
   return undefined
 }
 
-export function isDeprecated(declared: Declared): boolean {
-  return docstringOf(declared)?.tags.has('deprecated') === true
-}
-
 export function isMethod({ node }: Declared): boolean {
   return callableOf(node) !== undefined && !('kind' in node && node.kind === 'get')
 }
@@ -90,7 +82,7 @@ function toEntry(exported: Export): Entry {
   const [declared] = exported.declarations
   if (!declared) throw new Error(`cannot find the declaration of ${exported.name}`)
   requireDocstring(declared)
-  const members = membersOf(declared).filter((member) => !isDeprecated(member))
+  const members = membersOf(declared)
   return { ...exported, declared, members, kind: kindOf(declared, members) }
 }
 

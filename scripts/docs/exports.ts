@@ -1,5 +1,5 @@
 import { toMarkdown } from './docstring.ts'
-import { type Declared, declarationsIn, importedSource, resolve, type Source, textOf } from './source.ts'
+import { type Declared, declarationsIn, resolve, type Source, textOf } from './source.ts'
 
 /** A public name. A function has one declaration for each overload. */
 export interface Export {
@@ -29,10 +29,6 @@ export function sectionsOf(entry: Source): Section[] {
 }
 
 function exportsOf(source: Source, statement: Source['statements'][number]): Export[] {
-  if (statement.type === 'ExportAllDeclaration') {
-    const other = importedSource(source, statement.source.value)
-    return other.statements.flatMap((one) => exportsOf(other, one))
-  }
   if (statement.type !== 'ExportNamedDeclaration') return []
   const own = declarationsIn(source).filter(({ start }) => start === statement.start)
   return [

@@ -5,7 +5,6 @@ import { areaPage } from './area-page.ts'
 import { withBuiltinTable } from './builtin-table.ts'
 import { cliPage } from './cli-page.ts'
 import { corePage } from './core-page.ts'
-import { deprecatedPage } from './deprecated-page.ts'
 import { limitsPage } from './limits-page.ts'
 import { llmsText } from './llms-text.ts'
 import { quoteExamples, quotingPages } from './quote-examples.ts'
@@ -19,7 +18,6 @@ const areas = readAreas()
 /** These pages have no part that is written by hand, so they need not exist yet. */
 const WHOLE_PAGES = new Map<string, Generator>([
   ...areas.map((area) => [absolute(`docs/reference/api/${area.file}`), () => areaPage(area, areas)] as const),
-  [absolute('docs/reference/api/deprecated-names.md'), () => deprecatedPage(areas)],
   [absolute('llms.txt'), llmsText],
 ])
 

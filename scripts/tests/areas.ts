@@ -96,7 +96,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['cli/'],
     words: /\bgreenroom [a-z]|bin\/greenroom|'greenroom'[,)\]]|cli\/index/,
   },
-  package: { tests: ['test/package/', 'startup/bundle/', 'released', 'test/deprecated'] },
+  package: { tests: ['test/package/', 'startup/bundle/', 'released'] },
   project: { tests: ['test/bench/', 'test/docs/', 'examples/', 'test/scripts/', 'test/support/', 'test/testing/'] },
 }
 
@@ -113,7 +113,6 @@ export const READ_ALL_SOURCES: readonly string[] = [
   'test/cli/program.',
   'test/cli/usage.',
   'test/cli/commands/completion.',
-  'test/deprecated.',
   'test/features/code/scan/against-node.',
   'test/nursery/process/child-entry.',
   'test/package/dependencies.',

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest'
 import { type Area, readAreas } from '../../scripts/docs/api-areas.ts'
 import { areaPage } from '../../scripts/docs/area-page.ts'
 import { corePage } from '../../scripts/docs/core-page.ts'
-import { deprecatedPage } from '../../scripts/docs/deprecated-page.ts'
 import { typeNamesIn } from '../../scripts/docs/helper-types.ts'
 import { MAX_SIGNATURE_LENGTH } from '../../scripts/docs/signature.ts'
 import { parseSource } from '../../scripts/docs/source.ts'
@@ -127,20 +126,6 @@ test('options include the fields of private types, without omitted ones, and ref
     '- `lock?: boolean` Locks it. Keep the key. Default: `false`.',
     "- `width?: number | 'auto'` The width; default 80.",
   ])
-})
-
-test('a deprecated name or field appears only beside its replacement', () => {
-  const entry = `/** Options. */
-    export interface DoorOptions {
-      /** Why. */
-      readonly reason: string
-      /** @deprecated Use {@link reason}. */
-      readonly cause?: string
-    }
-    /** @deprecated Use {@link DoorOptions}. */
-    export type Hinges = DoorOptions`
-  expect(pageOf(entry)).not.toMatch(/cause|Hinges/)
-  expect(deprecatedPage(areasOf(entry))).toContain('|`DoorOptions.cause`|`reason`|\n|`Hinges`|`DoorOptions`|\n')
 })
 
 test("the core page takes each name's signature from the source", () => {

@@ -16,7 +16,7 @@ vi.setConfig({ testTimeout: deadline(400_000) })
 
 const reason = whyNoNetwork()
 // The servers may run a released build, which knows only this name.
-const PATIENT = { shutdownMs: GRACE_MS }
+const PATIENT = { graceMs: GRACE_MS }
 const HOUR_MS = 3_600_000
 /** Longer than it takes to find any dead connection. */
 const VERDICT_MS = 8 * CONNECTION_CHECK_MS

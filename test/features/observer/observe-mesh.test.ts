@@ -328,6 +328,6 @@ describe("an operator's cancel or kill", () => {
 })
 
 async function streamsOf(actor: TestActor): Promise<string[]> {
-  const { streams } = await actor.act(async () => await (await import('../../../index.ts')).readVitals())
+  const { streams } = await actor.act(async () => await (await import('../../../observe.ts')).readVitals())
   return streams.map(({ functionId }) => functionId)
 }

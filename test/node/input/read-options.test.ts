@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
+import * as admin from '../../../admin.ts'
 import * as greenroom from '../../../index.ts'
+import * as observe from '../../../observe.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -37,17 +39,17 @@ test('everything that takes options refuses an unknown option, and a wrong type 
         ['arbiter: use quorum or stateDir', () => greenroom.joinMesh({ arbiter: typo })],
         ['allowSpawn: use directory, maxActors', () => greenroom.joinMesh({ allowSpawn: typo })],
         ['runOnArbiter: use name', () => greenroom.runOnArbiter(film, typo)],
-        ['banMember: use reason', () => greenroom.banMember('thief', typo)],
-        ['rotateSecret: use overlapMs', () => greenroom.rotateSecret(typo)],
+        ['banMember: use reason', () => admin.banMember('thief', typo)],
+        ['rotateSecret: use overlapMs', () => admin.rotateSecret(typo)],
         [
           'invite: use expiresInMs, uses, maxConnections, maxCalls, maxBytesPerSecond, can or addresses',
           () => greenroom.invite('studio', typo),
         ],
-        ['acceptInvitation: use mesh', () => greenroom.acceptInvitation('greenroom:', typo)],
-        ['setLogLevel: use forMs', () => greenroom.setLogLevel(portal, 'warn', typo)],
-        ['describeTree: use timeoutMs', () => greenroom.describeTree(typo)],
-        ['readVitals: use roundTripMs or brief', () => greenroom.readVitals(portal, typo)],
-        ['discovery.snapshot: use limit or after', () => greenroom.discovery.snapshot(typo)],
+        ['acceptInvitation: use mesh', () => admin.acceptInvitation('greenroom:', typo)],
+        ['setLogLevel: use forMs', () => observe.setLogLevel(portal, 'warn', typo)],
+        ['describeTree: use timeoutMs', () => observe.describeTree(typo)],
+        ['readVitals: use roundTripMs or brief', () => observe.readVitals(portal, typo)],
+        ['discovery.snapshot: use limit or after', () => observe.discovery.snapshot(typo)],
         ['observeMesh: use name, mesh or join', () => greenroom.observeMesh(typo)],
         ['snapshot: use limit or after', () => observer.snapshot(typo)],
         ['a look-up: use where', () => observer.members(typo)],
@@ -91,10 +93,10 @@ test.each([
   await expect(greenroom.joinMesh(options as never)).rejects.toThrow(message)
 })
 
-test('null, falsy flags, inherited options and a numeric string as call timeout are accepted', async () => {
+test('null, falsy flags and inherited options are accepted', async () => {
   const defaults: object = Object.create({ name: 'frank' }) as object
   const options = Object.assign(defaults, { mesh: null, profile: null, identity: false, mdns: '', modules: [film] })
   await using _mesh = await greenroom.joinMesh(options as never)
   const portal = await greenroom.waitForActor('frank')
-  expect(await portal.with({ timeoutMs: '9000' as never }).run(hi)).toBe('Hi my name is frank')
+  expect(await portal.run(hi)).toBe('Hi my name is frank')
 })

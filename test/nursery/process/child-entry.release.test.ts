@@ -56,7 +56,6 @@ describe('the bundle of a copy of the sources', () => {
       'observe.ts',
       'admin.ts',
       'store.ts',
-      'deprecated.ts',
       'node',
       'rpc',
       'discovery',

@@ -125,7 +125,7 @@ describe('a planned stop', () => {
         expect(await pool.run(work, 0)).not.toBe(first)
         await mesh.startActor('new', { allowSpawn: true })
         await old.leave()
-        await eventually('it has moved', () => pool.workers[0]?.host?.name === 'new')
+        await eventually('it has moved', () => pool.workers[0]?.hostingRoot?.name === 'new')
         expect((await readVitals()).patterns).toMatchObject([{ replaced: 0, failed: 0 }])
       })
     })

@@ -53,10 +53,10 @@ if (import.meta.main) console.log(import.meta.resolve('greenroom'))
       expect(await execute(node, ['mesh.mjs'], project(), sceneLimit)).toBe('Hi my name is frank 1000\n')
     })
 
-    test('gives the objects of the main entry under its sub-paths, to import and require', async () => {
+    test('shares one copy of the library with its sub-paths, to import and require', async () => {
       await writeFile(join(project(), 'paths.mjs'), subPaths)
       expect(await execute(node, ['paths.mjs'], project(), sceneLimit)).toBe(
-        'root: storeContract storeContract\nchild: storeContract storeContract\nERR_ASSERTION\n',
+        'root: none differs\nchild: none differs\nERR_ASSERTION\n',
       )
     })
 
