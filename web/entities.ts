@@ -10,7 +10,6 @@ import { CallScope } from '../rpc/caller/call-scope.ts'
 import type { Directory } from './directory.ts'
 import { listing } from '../rpc/streams/watcher.ts'
 import { EntityAttempts } from './entity-attempts.ts'
-import { explainQueryError } from './old-releases.ts'
 import type { Session } from './session.ts'
 import type { WebEntities, WebEntityOptions, WebPortal } from './types.ts'
 
@@ -74,18 +73,9 @@ export class PageEntities<State> implements WebEntities<State> {
       { signals, timeoutMs },
       `listing the entities '${this.kind}'`,
     )
-    const read = async (portal: WebPortal): Promise<unknown[]> => await readOrExplain(portal, functionId, request)
+    const read = async (portal: WebPortal): Promise<unknown[]> => await readAll(portal.stream(functionId, request))
     const attempts = new EntityAttempts(this.#session, this.#directory, this.kind)
     return await scope.translate(attempts.request(functionId, scope, read))
-  }
-}
-
-async function readOrExplain(portal: WebPortal, functionId: string, request: object): Promise<unknown[]> {
-  const query = async (sent: object): Promise<unknown[]> => await readAll(portal.stream(functionId, sent))
-  try {
-    return await query(request)
-  } catch (error) {
-    throw await explainQueryError(error, portal, functionId, query)
   }
 }
 

@@ -27,7 +27,7 @@ export class EntityAttempts {
 
   /** Repeats a user's request at the gateway, and an invited page's at any member. */
   async request<T>(functionId: string, scope: CallScope, attempt: Attempt<T>): Promise<T> {
-    if (this.#session.welcome.user === undefined) return await this.atMembers(functionId, scope, attempt)
+    if (this.#session.welcome.user === undefined) return await this.#atMembers(functionId, scope, attempt)
     const gateway = this.#portalOf(undefined, scope)
     return await this.atGateway(scope, (onProgress) => attempt(gateway, onProgress))
   }
@@ -44,7 +44,7 @@ export class EntityAttempts {
   }
 
   /** Tries members until one answers. */
-  async atMembers<T>(functionId: string, scope: CallScope, attempt: Attempt<T>): Promise<T> {
+  async #atMembers<T>(functionId: string, scope: CallScope, attempt: Attempt<T>): Promise<T> {
     return await repeat<T>(scope, async (state, onProgress) => {
       let member: ActorRef
       try {

@@ -14,7 +14,6 @@ import { Subscriber } from '../rpc/streams/subscriber.ts'
 import { EntityAttempts } from './entity-attempts.ts'
 import { followKey } from './follow-key.ts'
 import type { MeshParts } from './mesh-parts.ts'
-import { sendAlone } from './old-releases.ts'
 import type { Progress } from './own-commits.ts'
 import { idOf } from './portal.ts'
 import { storeOf } from './store.ts'
@@ -28,8 +27,7 @@ const OPTIONS: OptionTypes<WebEntityOptions> = {
 
 interface Answer {
   readonly value: unknown
-  /** Undefined at a gateway of a release before 0.5.0. */
-  readonly commit?: Progress
+  readonly commit: Progress
 }
 
 /** A key's handle. The gateway routes its calls and watches, and a user's reads. An invited page reads at any member. */
@@ -66,7 +64,7 @@ export class PageEntity<State> implements WebEntity<State> {
       const { value, commit } = await calls.run<Answer>(path, place, (inTurn) =>
         this.#attempts.atGateway(scope, () => inTurn(send)),
       )
-      if (commit !== undefined) await commits.untilShown(path, commit, scope)
+      await commits.untilShown(path, commit, scope)
       return value
     } catch (error) {
       throw atCallSite(scope.explain(error))
@@ -78,7 +76,8 @@ export class PageEntity<State> implements WebEntity<State> {
   async read(): Promise<State> {
     const functionId = `${this.kind}#${READ}`
     const scope = this.#scopeOf(functionId)
-    return (await scope.translate(this.#callUnordered(functionId, [this.key], scope))) as State
+    const reading = this.#attempts.request(functionId, scope, (portal) => portal.call(functionId, this.key))
+    return (await scope.translate(reading)) as State
   }
 
   watch(): Subscription<State> {
@@ -123,19 +122,10 @@ export class PageEntity<State> implements WebEntity<State> {
     const { key } = this
     const { id } = this.#options
     return await this.#parts.session.whenConnected(scope, async (connection) => {
-      if (connection.welcome.keepsOrder === true) {
-        const sent = connection.call(routed(functionId, IN_ORDER), [[key, id ?? null, order], ...args], scope)
-        const reply = (await sent) as readonly [value: unknown, commits: number] | null
-        return reply && { value: reply[0], commit: { connection: connection.number, commits: reply[1] } }
-      }
-      return await sendAlone(order, (token) =>
-        this.#callUnordered(functionId, [{ key, id: id ?? token }, ...args], scope),
-      )
+      const sent = connection.call(routed(functionId, IN_ORDER), [[key, id ?? null, order], ...args], scope)
+      const reply = (await sent) as readonly [value: unknown, commits: number] | null
+      return reply && { value: reply[0], commit: { connection: connection.number, commits: reply[1] } }
     })
-  }
-
-  async #callUnordered(functionId: string, args: readonly unknown[], scope: CallScope): Promise<unknown> {
-    return await this.#attempts.request(functionId, scope, (portal) => portal.call(functionId, ...args))
   }
 
   #subscribe(name: string): Subscription<unknown> {

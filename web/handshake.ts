@@ -69,7 +69,7 @@ export function asUser(name: string): Handshake {
     const greeting = JSON.parse(await socket.firstText()) as UserGreeting
     if (greeting[0] === 'refused') throw new GreenroomError(greeting[1], greeting[2])
     if (greeting[0] !== 'welcome') throw new Error('another kind of WebSocket has answered')
-    const welcome = { ...greeting[1], expires: greeting[1].expires ?? Infinity, sharesWatches: true }
+    const welcome = { ...greeting[1], expires: greeting[1].expires ?? Infinity }
     user ??= welcome.user
     // The calls that wait must not be made in another's name.
     if (welcome.user !== user) throw new GreenroomError('LOGIN_REFUSED', 'another user has logged in: join again')

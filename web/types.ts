@@ -310,7 +310,6 @@ export interface WebEntities<State> {
    * Yields the stored entities that match. After a lost connection it continues where it was.
    *
    * @throws NotGranted if the right is missing, or the kind has no `allow`
-   * @throws NotExposed if the gateway, or every replica, has a release before 0.5.0
    * @throws RemoteActorError if the query is invalid, or the store or its fields have failed; `cause` is the error
    * @throws DeadlineExceeded after `timeoutMs`
    */

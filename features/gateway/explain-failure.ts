@@ -1,6 +1,5 @@
 import { ActorDied, Cancelled, NotExposed, NotGranted, RemoteActorError } from '../../node/errors/errors.ts'
 import { shellQuote } from '../../node/system/shell-quote.ts'
-import { readUserCall } from '../../rpc/access/users.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 
 /** Rewrites the errors whose text or cause would show a guest addresses, hidden actors, or what else an actor serves. */
@@ -15,16 +14,9 @@ export function explainFailure(error: unknown): unknown {
   if (wasRefused(error) && cause instanceof NotGranted) return gatewayLacks(cause, origin.name)
   // The gateway's grant ended during the call.
   if (cause instanceof Cancelled && cause.cause instanceof NotGranted) return gatewayLacks(cause.cause, origin.name)
-  return cause instanceof NotExposed ? new RemoteActorError(origin, path, notExposed(cause, origin.name), '') : error
-}
-
-/** An older release takes the user for a part of the function's name, and has no feeds. */
-function notExposed({ functionName }: NotExposed, actor: string): NotExposed {
-  const userCall = readUserCall(functionName)
-  if (userCall === undefined && functionName !== 'greenroom#entityFeed')
-    return new NotExposed(functionName, `${actor} does not expose ${functionName}`)
-  const message = `${actor} is too old to serve users or presence: upgrade its greenroom to 0.4.0 or later`
-  return new NotExposed(userCall?.functionId ?? functionName, message)
+  if (!(cause instanceof NotExposed)) return error
+  const plain = new NotExposed(cause.functionName, `${origin.name} does not expose ${cause.functionName}`)
+  return new RemoteActorError(origin, path, plain, '')
 }
 
 /** The guest has the right, but the actor's tree has not granted it to the gateway. */

@@ -6,7 +6,7 @@ import { MAX_STREAMS_PER_PEER, OTHER_STREAMS } from '../../node/network/libp2p-n
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'
 import { WindowBudget } from '../../rpc/flow/window-budget.ts'
-import { GUEST_PROTOCOL, isRefusal, type Welcome } from '../../rpc/guest/guest-protocol.ts'
+import { GATEWAY_ABILITIES, GUEST_PROTOCOL, isRefusal, type Welcome } from '../../rpc/guest/guest-protocol.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { Stats } from '../../rpc/stats/stats.ts'
@@ -137,7 +137,7 @@ export class Gateway {
     if (connection.status === 'open')
       this.#admitted.set(connection, new GuestConnection(session, connection, this.#shared))
     account.record(guest, 'connected')
-    return { can: account.can, expires: account.expires, sharesWatches: true, keepsOrder: true }
+    return { can: account.can, expires: account.expires, ...GATEWAY_ABILITIES }
   }
 }
 

@@ -74,9 +74,7 @@ export class GuestAccounts implements GuestList {
   }
 
   #accountOf(invitation: StoredInvitation): GuestAccount {
-    const account = this.#accounts.get(invitation.id) ?? new GuestAccount(invitation, this.#runtime.history)
-    this.#accounts.set(invitation.id, account)
-    return account
+    return this.#accounts.getOrInsertComputed(invitation.id, () => new GuestAccount(invitation, this.#runtime.history))
   }
 
   #peersOf(id: string): string[] {

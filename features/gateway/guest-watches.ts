@@ -1,6 +1,7 @@
 import type { Stream } from '@libp2p/interface'
-import { Cancelled, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
+import { Cancelled, GreenroomError, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { releaseTooOld } from '../../node/system/release-floor.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import { encodeFailure } from '../../rpc/codec/error-codec.ts'
@@ -72,16 +73,18 @@ export class GuestWatches {
     if (typeof functionId !== 'string' || !WATCH_ID.test(functionId) || typeof key !== 'string')
       throw new ProtocolError('a watch has the wrong shape')
     const unopened = { scope: undefined, state: 'refused', sent: undefined, untoldCommits: 0 } as const
-    this.#open({ id, functionId, key, takesDeltas: takesDeltas === true, ...unopened })
+    this.#open({ id, functionId, key, ...unopened }, takesDeltas === true)
   }
 
-  #open(watch: Watch): void {
-    const { account, guest } = this.#session
+  #open(watch: Watch, takesDeltas: boolean): void {
+    const { account, gateway, guest } = this.#session
     const { quota } = account
     if (quota.unanswered >= quota.maxUnanswered)
       throw new LimitExceeded('GUEST_CALLS', 'too many refused watches wait for a page that does not read')
     quota.unanswered += 1
     this.#watches.set(watch.id, watch)
+    // Such a page would take a difference for a whole value.
+    if (!takesDeltas) return this.#outbox.put(watch, encodeFailure(pageTooOld(), gateway, false))
     try {
       account.require(`call ${watch.functionId}`, guest)
       quota.beginWatch()
@@ -145,6 +148,12 @@ export class GuestWatches {
     if (watch.state !== 'refused') quota.endWatch()
     endRequest(watch)
   }
+}
+
+/** It bypasses `showError`, because it has nothing of the service's in it. */
+function pageTooOld(): GreenroomError {
+  const { code, message } = releaseTooOld('this page')
+  return new GreenroomError(code, `${message}, or reload the page if that is done`)
 }
 
 function endRequest(watch: Watch): void {

@@ -33,10 +33,9 @@ class Holdings {
 
   /** Returns the equal value that is held already, if there is one. */
   hold(value: SentValue): SentValue {
-    const held = this.#held.get(value.digest!) ?? { value, holders: 0 }
+    const held = this.#held.getOrInsert(value.digest!, { value, holders: 0 })
     if (held.holders === 0) this.#freeBytes -= value.bytes.byteLength
     held.holders += 1
-    this.#held.set(value.digest!, held)
     return held.value
   }
 
@@ -84,12 +83,9 @@ export function isSameValue(sent: SentValue, next: Uint8Array): boolean {
 export function deltaFrom(sent: SentValue, next: Uint8Array): Uint8Array | undefined {
   if (sent.digest === undefined || next.byteLength < MIN_DELTA_BYTES) return undefined
   const { deltas } = factsOf(next)
-  if (!deltas.has(sent.digest)) deltas.set(sent.digest, createDelta(sent.bytes, next))
-  return deltas.get(sent.digest)
+  return deltas.getOrInsertComputed(sent.digest, () => createDelta(sent.bytes, next))
 }
 
 function factsOf(bytes: Uint8Array): NonNullable<ReturnType<typeof known.get>> {
-  const facts = known.get(bytes) ?? { digest: hash('sha256', bytes, 'base64'), deltas: new Map() }
-  known.set(bytes, facts)
-  return facts
+  return known.getOrInsertComputed(bytes, () => ({ digest: hash('sha256', bytes, 'base64'), deltas: new Map() }))
 }

@@ -92,9 +92,7 @@ export class Upstreams {
   }
 
   of(record: ActorRecord): Upstream {
-    const upstream = this.#byId.get(record.peerId) ?? new Upstream(this.#runtime.rpc.portal(targetOf(record)))
-    this.#byId.set(record.peerId, upstream)
-    return upstream
+    return this.#byId.getOrInsertComputed(record.peerId, () => new Upstream(this.#runtime.rpc.portal(targetOf(record))))
   }
 
   /**

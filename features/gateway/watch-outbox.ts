@@ -20,8 +20,6 @@ const framedValues = new WeakMap<Uint8Array, Uint8Array>()
 /** What an outbox keeps of a watch. */
 export interface Outgoing {
   readonly id: number
-  /** False for a page of release 0.4.0. */
-  readonly takesDeltas: boolean
   /** The page's last value, if it is kept. */
   sent: SentValue | undefined
   /** The number of the page's own commits that the newest value shows, until the page has been told. 0 tells nothing. */
@@ -94,7 +92,7 @@ export class WatchOutbox {
     if (sent === undefined || !isSameValue(sent, bytes)) {
       const delta = sent && deltaFrom(sent, bytes)
       // Before the write, which could close the watch.
-      if (watch.takesDeltas) this.#keep(watch, bytes)
+      this.#keep(watch, bytes)
       this.#writeValue([id, delta === undefined ? bytes.byteLength : -delta.byteLength], delta ?? bytes)
     }
     watch.untoldCommits = 0
@@ -109,8 +107,7 @@ export class WatchOutbox {
 
   #writeValue(fields: readonly number[], bytes: Uint8Array): void {
     const head = framed(encodeInPlace(fields))
-    const body = framedValues.get(bytes) ?? framed(bytes)
-    framedValues.set(bytes, body)
+    const body = framedValues.getOrInsertComputed(bytes, framed)
     if (body.byteLength <= COPIED_BYTES) return this.#write(Buffer.concat([head, body]))
     this.#wire.send(head)
     this.#write(body)

@@ -45,8 +45,7 @@ export async function openGatewayLink(
     const plain = await startCallingNetwork({ identity, secret: invitation.key })
     const reach: CallingNetwork['reach'] = async (...to) => {
       const connection = await plain.reach(...to)
-      if (!greetings.has(connection)) greetings.set(connection, present(connection, invitation, name))
-      welcome = await greetings.get(connection)
+      welcome = await greetings.getOrInsertComputed(connection, () => present(connection, invitation, name))
       return connection
     }
     return { ...plain, reach }

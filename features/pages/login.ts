@@ -34,7 +34,7 @@ export async function logIn(authenticate: PageSettings['authenticate'], request:
   try {
     const ask = async (): Promise<unknown> =>
       await untilCancelled(currentScope(), Promise.resolve(authenticate(request)))
-    // On Node 22, an `enterWith` would stay on the HTTP parser, which later connections reuse.
+    // Under --no-async-context-frame, an `enterWith` would stay on the HTTP parser, which later connections reuse.
     const returned = await inContextCopy(() => failAfterLoopTime(AUTHENTICATE_MS, ask))
     if (returned) login = readLogin(returned)
   } catch (error) {

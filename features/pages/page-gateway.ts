@@ -7,7 +7,7 @@ import { GreenroomError } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { UserGreeting } from '../../rpc/guest/guest-protocol.ts'
+import { GATEWAY_ABILITIES, type UserGreeting } from '../../rpc/guest/guest-protocol.ts'
 import { pageGateways, PAGES_GROUP } from './feature.ts'
 import { type Login, logIn } from './login.ts'
 import { type AcceptedPages, type AcceptPagesOptions, type PageSettings, readPageOptions } from './page-options.ts'
@@ -23,7 +23,7 @@ const SESSION_CHECK_MS = 500
 const PAGES_CLOSE_MS = 5_000
 /** Pages that wait for `authenticate`. One more gets `GATEWAY_BUSY`. @limit Internal */
 const MAX_AUTHENTICATING = 4_096
-/** Twice the largest message that a page of release 0.4.0 sends. */
+/** The largest message that is accepted. A page sends much smaller ones. */
 const MAX_MESSAGE_BYTES = 256 * 1024
 const CLOSING_POLL_MS = 20
 
@@ -163,7 +163,7 @@ export class PageGateway implements AcceptedPages {
     const { user, can, expires } = login
     const greeting: UserGreeting = [
       'welcome',
-      { mesh: this.#runtime.discovery.mesh, user, can, expires, keepsOrder: true },
+      { mesh: this.#runtime.discovery.mesh, user, can, expires, ...GATEWAY_ABILITIES },
     ]
     this.#websockets.handleUpgrade(request, socket, head, (websocket) => {
       websocket.send(JSON.stringify(greeting))

@@ -69,10 +69,9 @@ export class UserPages {
 
   add(websocket: WebSocket, tcpSocket: Socket, login: Login): void {
     const { user } = login
-    const quota = this.#quotas.get(user) ?? new UserQuota(`user ${user}`, this.#limits)
+    const quota = this.#quotas.getOrInsertComputed(user, () => new UserQuota(`user ${user}`, this.#limits))
     const socket = new PageSocket(websocket, tcpSocket, quota.input)
     const page = new UserPage(socket, this.#sessionOf(login, quota), this.#shared, login.expires)
-    this.#quotas.set(user, quota)
     this.#absent.delete(user)
     this.all.add(page)
     quota.connections.add(page)

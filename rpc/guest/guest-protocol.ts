@@ -35,18 +35,14 @@ export interface Welcome {
   readonly can: readonly string[]
   /** Milliseconds since the epoch. */
   readonly expires: number
-  /** Whether it serves {@link WATCHES_PROTOCOL}. */
-  readonly sharesWatches?: boolean
-  /** Whether it serves the route {@link IN_ORDER}. */
-  readonly keepsOrder?: boolean
 }
+
+/** Sent with each welcome. The last release's pages use {@link WATCHES_PROTOCOL} and {@link IN_ORDER} only if it says so. */
+export const GATEWAY_ABILITIES = { sharesWatches: true, keepsOrder: true } as const
 
 /** The first message to a user's page, as JSON. That turns an `expires` of Infinity into null. */
 export type UserGreeting =
-  | readonly [
-      'welcome',
-      { mesh: string; user: string; can: readonly string[]; expires: number | null; keepsOrder?: boolean },
-    ]
+  | readonly ['welcome', { mesh: string; user: string; can: readonly string[]; expires: number | null }]
   | readonly ['refused', code: string, message: string]
 
 /** An actor by its peer id, or the oldest actor of a name. */

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { endSessions } from '../../../index.ts'
+import { FrameStream } from '../../../rpc/wire/frame-stream.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { joinMesh } from '../../../web/index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
@@ -138,4 +139,20 @@ test('an instance that leaves sends idle pages away at once, and others when the
   await expect(call).resolves.toBeUndefined()
   await leaving
   expect(service.pages.connections).toBe(0)
+})
+
+test('a page whose watch takes no differences is told to reload, and gets no value', async () => {
+  await using service = await openService(mesh)
+  using ada = await service.join('ada')
+  const { send } = FrameStream.prototype
+  using _page = vi.spyOn(FrameStream.prototype, 'send').mockImplementation(function (this: FrameStream, frame) {
+    const isWatch = Array.isArray(frame) && frame[1] === 'room#$watch' && frame[3] === true
+    return send.call(this, isWatch ? frame.slice(0, 3) : frame)
+  })
+  const watch = collect(ada.entity('room', 'lobby').watch())
+  expect(await watch.ended).toMatchObject({
+    code: 'RELEASE_TOO_OLD',
+    message: expect.stringMatching(/^this page has a greenroom before .*upgrade it .*reload the page/),
+  })
+  expect(watch.seen).toEqual([])
 })

@@ -1,4 +1,4 @@
-// Pages, instances and replicas of release 0.4.0, with those of this build.
+// Pages, instances and replicas of the last release, with those of this build.
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
@@ -6,20 +6,20 @@ import { groupMembers, invite, run } from '../../../index.ts'
 import * as web from '../../../web/index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
+import { lastReleaseBuild, lastReleaseFixture } from '../../support/last-release.ts'
 import { startProgram } from '../../support/program.ts'
-import { releasedBuild, releasedFixture } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { MESH } from './fixtures/mixed-rooms.ts'
 import { fill, notes } from './fixtures/notes.ts'
 import { CAN, captureLog, collect, openService, patiently } from './support.ts'
 
 const folder = useRuntimeDir()
 expectNothingLeft()
 
+const MESH = { mesh: 'mixed', profile: 'lan', logLevel: 'error' } as const
 const NUMBERS = Array.from({ length: 20 }, (_, n) => n)
 const here = { act: async <T>(body: () => T | Promise<T>) => await body() }
 
-/** Uses only what release 0.4.0 has. Returns the saved edits. */
+/** Returns the saved edits. */
 async function editAndWatch({ named }: typeof web, page: web.WebMesh, key: string): Promise<number[]> {
   const note = page.entity<{ edits: number[] }>('note', key)
   const [edit, refuse] = ['edit', 'refuse'].map((name) => named<(self: never, n: number) => number>(`note#${name}`))
@@ -32,17 +32,17 @@ async function editAndWatch({ named }: typeof web, page: web.WebMesh, key: strin
   return state.edits
 }
 
-describe('with release 0.4.0', { timeout: INSTALL_MS }, () => {
+describe('with the last release', { timeout: INSTALL_MS }, () => {
   test('its pages call and watch at this build, as users and as guests', async () => {
-    const old = (await import(pathToFileURL(join(await releasedBuild('0.4.0'), 'web/index.ts')).href)) as typeof web
+    const old = (await import(pathToFileURL(join(await lastReleaseBuild(), 'web/index.ts')).href)) as typeof web
     const main = async () => {
       await using site = await openService(here)
       using user = await old.joinMesh({ url: `${site.url}?user=ada` })
       using guest = await old.joinMesh(await invite(MESH.mesh, { can: CAN }))
       for (const [key, page] of Object.entries({ user, guest })) {
-        // A newer page would get differences of this state.
+        // The page gets differences of so large a state.
         await notes.get(key).run(fill, Array(500).fill('an item'))
-        expect(new Set(await editAndWatch(old, page, key))).toEqual(new Set(NUMBERS))
+        expect(await editAndWatch(old, page, key)).toEqual(NUMBERS)
       }
     }
     await run(main, { ...MESH, modules: [notes], store: 'memory:', gateway: 'ws://127.0.0.1:0' })
@@ -50,17 +50,19 @@ describe('with release 0.4.0', { timeout: INSTALL_MS }, () => {
 
   test('a page of this build works at its instance, and at its replica behind a newer instance', async () => {
     using _log = captureLog()
-    const program = await releasedFixture(new URL('fixtures/old-site.ts', import.meta.url), '0.4.0')
+    const program = await lastReleaseFixture(new URL('fixtures/notes-site.ts', import.meta.url))
     await run(async () => {
       const old = await startProgram(program, { args: [`sqlite:${join(folder.path, 'notes.db')}`], fromModules: true })
-      const [, port] = (await old.waitForLine('port', 30_000)).split(' ')
+      const [, port, invitation] = (await old.waitForLine('port', 30_000)).split(' ')
       using atOld = await web.joinMesh({ url: `ws://127.0.0.1:${port}/mesh` })
       expect(await editAndWatch(web, atOld, 'at the old one')).toEqual(NUMBERS)
+      using guest = await web.joinMesh(invitation!)
+      expect(await editAndWatch(web, guest, 'as its guest')).toEqual(NUMBERS)
 
       await expect.poll(() => groupMembers('entity:note'), patiently).toHaveLength(1)
       await using site = await openService(here)
       using atNew = await site.join('ada')
-      expect(new Set(await editAndWatch(web, atNew, 'at the new one'))).toEqual(new Set(NUMBERS))
+      expect(await editAndWatch(web, atNew, 'at the new one')).toEqual(NUMBERS)
       const stumbled = atNew.entity('note', 'any').run(web.named<() => void>('note#stumble'))
       await expect(stumbled).rejects.toMatchObject({ cause: { code: 'INTERNAL_ERROR' } })
       old.kill('SIGTERM')
