@@ -59,8 +59,8 @@ const DUMPS = [
 ]
 /** The migration that brings the tables of fields. */
 const FIELDS_SINCE = 3
-/** Commits between the checkpoints of a SQLite that has the WAL bug. @limit Internal */
-const CHECKPOINT_COMMITS = 100
+/** Before this version, a checkpoint beside another connection's commit can corrupt a file in WAL mode. */
+const OLDEST_SQLITE = '3.51.3'
 /** SQLite's result codes. */
 const [BUSY, READONLY, IOERR, CORRUPT, FULL, CANTOPEN, NOTADB] = [5, 8, 10, 11, 13, 14, 26]
 
@@ -74,9 +74,6 @@ export class SqliteDatabase {
   #sql!: SqliteStatements
   #fields!: SqliteFieldTables
   #inode: bigint | undefined
-  /** Before 3.51.3, a checkpoint beside another connection's commit can corrupt a file in WAL mode. */
-  #hasWalBug = true
-  #commits = 0
   #rowChanges = 0
   #dump: Iterator<DumpEntry> | undefined
 
@@ -88,6 +85,7 @@ export class SqliteDatabase {
   open(): string {
     const { file, create, creation } = this.#settings
     this.close()
+    requireSafeSqlite()
     const found = statSync(file, { throwIfNoEntry: false })
     if (found === undefined && !create) throw new Refusal('does not exist: check the path')
     if (found?.isFile() === false) throw new Refusal('is not a file: give the path of a file, such as sqlite:shop.db')
@@ -100,10 +98,8 @@ export class SqliteDatabase {
     // SQLite creates the file, since closing a descriptor of ours would drop its locks. Journals get the same mode.
     if (found === undefined) chmodSync(file, 0o600)
     this.#inode = statSync(file, { bigint: true }).ino
-    const { version } = this.#sql.get<{ version: string }>('select sqlite_version() version')!
-    this.#hasWalBug = version.localeCompare('3.51.3', 'en', { numeric: true }) < 0
     this.#db.exec(`pragma cache_size = -16384; pragma journal_size_limit = 67108864;
-      pragma wal_autocheckpoint = ${this.#hasWalBug ? 0 : 4096}`)
+      pragma wal_autocheckpoint = 4096`)
     if (!this.#within('begin', () => this.#isStore())) {
       if (!create) throw new Refusal('has no entities of greenroom: check the path')
       this.#within('begin immediate', () => {
@@ -111,12 +107,7 @@ export class SqliteDatabase {
       })
     }
     const { id } = this.#meta()
-    try {
-      if (create) this.#db.exec(`pragma journal_mode = ${this.#hasWalBug ? 'delete' : 'wal'}`)
-    } catch (error) {
-      // A newer Node keeps the file in WAL mode while it has it open. See #checkpoint.
-      if (!this.#hasWalBug || codeOf(error) !== BUSY) throw error
-    }
+    if (create) this.#db.exec('pragma journal_mode = wal')
     return id
   }
 
@@ -152,7 +143,6 @@ export class SqliteDatabase {
       ({ rev, base, clearsTimers, receipts, deleteTimers, setTimers }) =>
         rev !== base || clearsTimers || receipts.length + deleteTimers.length + setTimers.length > 0,
     )
-    if (changes && this.#hasWalBug && ++this.#commits % CHECKPOINT_COMMITS === 0) this.#checkpoint()
     return this.#within(changes ? 'begin immediate' : 'begin', () => {
       const meta = this.#meta()
       return writes.filter((write) => this.#apply(write, meta)).map(({ path }) => path)
@@ -183,8 +173,8 @@ export class SqliteDatabase {
   }
 
   swapTimers(swaps: readonly TimerSwap[], mustSync: boolean): string[] {
-    // Only in WAL mode does a commit without a sync leave the file intact after a power cut.
-    if (!mustSync && !this.#hasWalBug) this.#db.exec('pragma synchronous = normal')
+    // In WAL mode, a commit without a sync leaves the file intact after a power cut.
+    if (!mustSync) this.#db.exec('pragma synchronous = normal')
     try {
       return this.#within('begin immediate', () => {
         this.#meta()
@@ -416,21 +406,6 @@ export class SqliteDatabase {
     throw new Refusal(`has format ${meta.format}, and this version reads format ${format}: upgrade greenroom`)
   }
 
-  /** A newer Node may have put the file into WAL mode. No commit can meet a checkpoint under the write lock. */
-  #checkpoint(): void {
-    if (!existsSync(`${this.#settings.file}-wal`)) return
-    const other = this.#connect()
-    try {
-      this.#within('begin immediate', () => other.exec('pragma wal_checkpoint(passive)'))
-    } catch (error) {
-      // The commit will be repeated, and must try again.
-      this.#commits--
-      throw error
-    } finally {
-      other.close()
-    }
-  }
-
   #begin(begin: string): void {
     if (this.#db.isTransaction) this.#db.exec('rollback')
     this.#sql.run(begin)
@@ -503,6 +478,16 @@ export function serveDatabase(settings: SqliteSettings): void {
 }
 
 /** SQLite's primary result code, or the code of a system error. */
+/** A Node can be built with the system's SQLite. `process.versions` has only the one that it was compiled with. */
+function requireSafeSqlite(): void {
+  using db = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(':memory:')
+  const { version } = db.prepare('select sqlite_version() version').get() as { version: string }
+  if (version.localeCompare(OLDEST_SQLITE, 'en', { numeric: true }) >= 0) return
+  throw new Refusal(
+    `needs SQLite ${OLDEST_SQLITE} or later, because this Node's SQLite ${version} can corrupt it: use a Node from nodejs.org, or upgrade the system's SQLite`,
+  )
+}
+
 function codeOf(error: unknown): number | string | undefined {
   const { errcode, code } = error as { errcode?: number; code?: string }
   return errcode === undefined ? code : errcode & 0xff

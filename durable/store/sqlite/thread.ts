@@ -64,8 +64,8 @@ export class SqliteThread implements AsyncDisposable {
       eraseRows: ERASE_SLICE,
       lockMs: SQLITE_LOCK_MS,
     }
-    // The program's options and variables would bring in its preloads. Node 22 warns that SQLite is experimental.
-    const options = { execArgv: ['--disable-warning=ExperimentalWarning'], env: threadEnvironment() }
+    // The program's options and variables would bring in its preloads.
+    const options = { execArgv: [], env: threadEnvironment() }
     this.#worker = outsideScopes(
       () => new Worker(THREAD_CODE, { name: 'greenroom store', eval: true, workerData: { url, settings }, ...options }),
     )

@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto'
-import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { DatabaseSync } from 'node:sqlite'
-import { expect, it } from 'vitest'
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { DatabaseSync, StatementSync } from 'node:sqlite'
+import { expect, it, vi } from 'vitest'
 import { openActorStore, openStore } from '../../../durable/store/open-store.ts'
+import { SqliteDatabase, type SqliteSettings } from '../../../durable/store/sqlite/database.ts'
 import { readStoreUrl, showStore } from '../../../durable/store/store-url.ts'
 import { openNursery } from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
@@ -12,6 +13,15 @@ import { newFile, opened, write } from './support.ts'
 
 describeBuiltInStore('memory', () => `memory:${randomUUID()}`)
 describeBuiltInStore('SQLite', () => `sqlite:${newFile()}`)
+
+it('a SQLite whose write-ahead log can corrupt a file is refused before it creates one', () => {
+  const file = newFile()
+  using _version = vi.spyOn(StatementSync.prototype, 'get').mockReturnValueOnce({ version: '3.51.2' })
+  // The store's own thread cannot be given another SQLite.
+  const database = new SqliteDatabase({ file, create: true } as SqliteSettings)
+  expect(() => database.open()).toThrow(/needs SQLite 3\.51\.3 or later.* 3\.51\.2 .*nodejs\.org/)
+  expect(existsSync(file)).toBe(false)
+})
 
 it.each([
   ['is not a SQLite database', undefined],
