@@ -1,6 +1,6 @@
 import { describeFailure } from '../kit/command-error.ts'
 import type { MeshView } from '../kit/mesh/mesh-view.ts'
-import { NotExposed, NotGranted, type Portal, RemoteActorError } from '../../index.ts'
+import { NotGranted, type Portal, RemoteActorError } from '../../index.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { askWithin } from '../../nursery/inspect/ask-all.ts'
 import { type EntityReplica, entityReplicas } from './store-faults.ts'
@@ -10,10 +10,10 @@ const MAX_ASKED_REPLICAS = 8
 const ASKED_REPLICA_MS = 5_000
 
 /**
- * Asks the replicas of a kind until one answers. They share a store, but may differ in release and in grants.
+ * Asks the replicas of a kind until one answers. They share a store, but may differ in code and in grants.
  *
  * @param mayGoOn whether the next replica may be asked after this failure
- * @throws the first error that is not due to an old release, if there is one
+ * @throws the first error, if none answers
  */
 export async function askReplica<T>(
   meshView: MeshView,
@@ -25,7 +25,7 @@ export async function askReplica<T>(
   const replicas = entityReplicas(meshView.members()).filter(({ kinds }) => kinds.includes(kind))
   if (replicas.length === 0)
     throw new Error(`no actor serves '${kind}' now: 'greenroom entities' opens the store itself`)
-  // In a rolling deploy, the youngest replicas have the newest release.
+  // In a rolling deploy, the youngest replicas have the newest code.
   const inOrder = replicas.toReversed().toSorted((a, b) => Number(isFit(b)) - Number(isFit(a)))
   const errors: unknown[] = []
   for (const replica of inOrder.slice(0, MAX_ASKED_REPLICAS)) {
@@ -37,29 +37,18 @@ export async function askReplica<T>(
       errors.push(error)
     }
   }
-  throw errors.find((error) => !isTooOld(error)) ?? errors[0]
-}
-
-/** Whether the callee's release lacks the function. If it requires grants, it says so with a `NotGranted` without a right. */
-export function isTooOld(error: unknown): boolean {
-  const cause = causeOf(error)
-  return cause instanceof NotExposed || (cause instanceof NotGranted && cause.right === undefined)
+  throw errors[0]
 }
 
 export function missingRight(error: unknown): string | undefined {
-  const cause = causeOf(error)
+  const cause = error instanceof RemoteActorError ? error.cause : error
   return cause instanceof NotGranted ? cause.right : undefined
 }
 
 /** Says why {@link askReplica} has failed. Control characters in the text are escaped. */
 export function whyUnanswered(error: unknown): string {
-  if (isTooOld(error)) return "the replicas or the gateway run an older release: use 'greenroom entities'"
   const right = missingRight(error)
   return describeFailure(right === undefined ? error : `this needs the right '${right}'`)
-}
-
-function causeOf(error: unknown): unknown {
-  return error instanceof RemoteActorError ? error.cause : error
 }
 
 function isFit({ status, fault }: EntityReplica): boolean {

@@ -31,16 +31,17 @@ function escaped(row: EntityRow): EntityRow {
     fields: row.fields?.map(({ name, type }) => ({ name: visible(name), type })),
     storeProblem: row.storeProblem && visible(row.storeProblem),
     storeWarnings: row.storeWarnings?.map(visible),
-    heldKeys: row.heldKeys?.map((one) => ({ ...one, key: visible(one.key), function: visible(one.function) })),
+    heldKeys: row.heldKeys.map((one) => ({ ...one, key: visible(one.key), function: visible(one.function) })),
     hotKeys: row.hotKeys.map((one) => ({ ...one, key: visible(one.key) })),
     // The page lists stuck runs with a query.
     runs: row.runs && { ...row.runs, problems: [], queue: row.runs.queue && escapedQueue(row.runs.queue) },
-    schedules: row.schedules?.map(({ name, cron, timeZone, key, next }) => ({
+    schedules: row.schedules.map(({ name, cron, timeZone, key, overlap, ...figures }) => ({
       name: visible(name),
       cron: visible(cron),
       timeZone: visible(timeZone),
       key: visible(key),
-      next,
+      overlap: visible(overlap),
+      ...figures,
     })),
     failures: row.failures.map(({ key, name, function: called, attempts, isParked, error }) => ({
       key: visible(key),

@@ -7,7 +7,6 @@ import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import type { MeshView } from '../kit/mesh/mesh-view.ts'
 import { showCount, showRef, visible } from '../kit/output/text.ts'
 import { type Finding, note, ok, problem } from '../kit/views/finding.ts'
-import { isTooOld } from './ask-replica.ts'
 import { showPauses } from './runs/show-pauses.ts'
 import { showKey } from './show-stored.ts'
 import type { EntityReplica } from './store-faults.ts'
@@ -67,9 +66,9 @@ export async function checkBlockedSteps(
     )
   const answers = await askAll(replicas, read, timeoutMs)
   const byWorkflow = new Map(answers.flatMap(({ value = [] }) => value).map((one) => [one.workflow, one]))
-  const unchecked = unanswered(answers)
-    .filter(({ error }) => !isTooOld(error))
-    .map(({ actor, silent }) => note(CHECK, `the waiting steps of ${showRef(actor)} were not checked: ${silent}`))
+  const unchecked = unanswered(answers).map(({ actor, silent }) =>
+    note(CHECK, `the waiting steps of ${showRef(actor)} were not checked: ${silent}`),
+  )
   return [...byWorkflow.values().map(judgeBlockedStep), ...unchecked]
 }
 

@@ -25,7 +25,7 @@ export function judgeTimers(all: readonly Share[]): Finding[] {
       ...judgeBacklogs(kind, shares),
     ]
     if (findings.length > 0) return findings
-    const names = new Set(shares.flatMap(({ schedules = [] }) => schedules.map(({ name }) => name)))
+    const names = new Set(shares.flatMap(({ schedules }) => schedules.map(({ name }) => name)))
     const schedules = names.size === 0 ? '' : `; it has ${showCount(names.size, 'schedule')}`
     return [ok(CHECK, `no replica reports failing, parked or overdue work of '${kind}'${schedules}`)]
   })
@@ -33,7 +33,7 @@ export function judgeTimers(all: readonly Share[]): Finding[] {
 
 /** Reports parked timers and sends. Unlike failing or overdue ones, they get no further attempt by themselves. */
 function judgeParked(kind: string, shares: readonly Share[]): Finding[] {
-  const count = shares.reduce((sum, { parkedTimers = 0 }) => sum + parkedTimers, 0)
+  const count = shares.reduce((sum, { parkedTimers }) => sum + parkedTimers, 0)
   if (count === 0) return []
   const remedy = `'greenroom entities failing ${kind}' lists the errors; remove their cause and run 'greenroom entities retry ${kind} --all', or give up with 'greenroom entities drop ${kind} KEY'. ${howToOpenStore(shares)}`
   return [problem(CHECK, `'${kind}' has ${showWork(count, 'parked')}${exampleOf(shares, true)}`, remedy)]
@@ -63,8 +63,8 @@ function judgeOverdue(kind: string, shares: readonly Share[]): Finding[] {
 
 function judgeBacklogs(kind: string, shares: readonly Share[]): Finding[] {
   const behind = shares
-    .flatMap(({ schedules = [] }) => schedules)
-    .filter(({ overlap, overlaps = 0 }) => overlap === 'queue' && overlaps >= BACKLOG_TIMES)
+    .flatMap(({ schedules }) => schedules)
+    .filter(({ overlap, overlaps }) => overlap === 'queue' && overlaps >= BACKLOG_TIMES)
   const remedy = `give it overlap: 'skip'; 'greenroom entities drop ${kind} KEY --waiting' deletes the backlog, with the key's other work`
   return Array.from(new Set(behind.map(({ name }) => name)), (name) =>
     warning(
@@ -75,7 +75,7 @@ function judgeBacklogs(kind: string, shares: readonly Share[]): Finding[] {
   )
 }
 
-function isOverdue({ timerDelayMs = 0, heldKeys = [] }: Share): boolean {
+function isOverdue({ timerDelayMs, heldKeys }: Share): boolean {
   const isBlocked = heldKeys.some(({ heldMs }) => heldMs > BLOCKED_MS)
   return timerDelayMs > (isBlocked ? BLOCKED_MS : OVERDUE_MS)
 }

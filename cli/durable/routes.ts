@@ -4,7 +4,7 @@ import { inspect } from 'node:util'
 import { ENTITY_FAILING, ENTITY_REPAIR, ENTITY_WORK } from '../../durable/admin/builtins.ts'
 import { type Work, WORK_ACTS, WORK_PAGE, WORK_STATUSES, type WorkList } from '../../durable/admin/work.ts'
 import { readFilters } from '../../durable/fields/read-filters.ts'
-import { LIST, READ, WATCH } from '../../durable/kind/protocol.ts'
+import { LIST, READ } from '../../durable/kind/protocol.ts'
 import { isQueueKey } from '../../durable/kind/run-names.ts'
 import { DeadlineExceeded, type Portal } from '../../index.ts'
 import { readVitals } from '../../observe.ts'
@@ -20,7 +20,7 @@ import { visible } from '../kit/output/text.ts'
 import { HttpError } from '../kit/routes/guard.ts'
 import { readBody } from '../kit/routes/read-request.ts'
 import type { DashboardRoute } from '../kit/views/feature-view.ts'
-import { askReplica, isTooOld, missingRight, whyUnanswered } from './ask-replica.ts'
+import { askReplica, missingRight, whyUnanswered } from './ask-replica.ts'
 import {
   KEY_PAGE,
   type KeyList,
@@ -116,19 +116,10 @@ async function findKeys(meshView: MeshView, request: IncomingMessage): Promise<K
 async function showState(meshView: MeshView, request: IncomingMessage): Promise<StateAnswer> {
   const query = await readBody<{ kind: string; key: string }>(request, { kind: text, key: text }, 'kind', 'key')
   const key = readKey(query.key, 'the key')
-  const state = await askReplica(meshView, query.kind, (portal) => readState(portal, query.kind, key)).catch(refuse)
+  const read = (portal: Portal): Promise<unknown> => portal.call(`${query.kind}#${READ}`, key)
+  const state = await askReplica(meshView, query.kind, read).catch(refuse)
   const shown = inspect(state, STATE_FORMAT)
   return { state: visibleLines(shown.slice(0, MAX_SHOWN_STATE)), omitted: Math.max(0, shown.length - MAX_SHOWN_STATE) }
-}
-
-async function readState(portal: Portal, kind: string, key: string): Promise<unknown> {
-  try {
-    return await portal.call(`${kind}#${READ}`, key)
-  } catch (error) {
-    // Release 0.3.0 has only the watch, whose first item is the current state.
-    if (isTooOld(error)) for await (const state of portal.stream(`${kind}#${WATCH}`, key)) return state
-    throw error
-  }
 }
 
 async function repair(meshView: MeshView, request: IncomingMessage): Promise<{ message: string }> {
@@ -143,7 +134,7 @@ async function repair(meshView: MeshView, request: IncomingMessage): Promise<{ m
   )
   const args = [act, kind, readKey(key, 'the key'), work, id, operatorName()] as const
   // After any other failure, the act may have taken effect.
-  const wasRefused = (error: unknown): boolean => isTooOld(error) || missingRight(error) !== undefined
+  const wasRefused = (error: unknown): boolean => missingRight(error) !== undefined
   const outcome = await askReplica(meshView, kind, (portal) => ask(portal, ENTITY_REPAIR, ...args), wasRefused).catch(
     refuse,
   )
@@ -153,7 +144,7 @@ async function repair(meshView: MeshView, request: IncomingMessage): Promise<{ m
   if (outcome === 'gone')
     throw new HttpError(
       409,
-      `${what} ${act === 'retry' ? 'is no longer failing' : 'has ended, or its replica has a release that drops only failures'}, so nothing was changed`,
+      `${what} ${act === 'retry' ? 'is no longer failing' : 'has ended'}, so nothing was changed`,
     )
   throw new HttpError(409, `${what} was left, because its key kept changing: try again`)
 }
@@ -169,7 +160,7 @@ export function visibleLines(lines: string): string {
 
 /** @throws InvalidArgument if a filter is malformed */
 async function listKeys(portal: Portal, { kind, prefix, after, where = '' }: KeyQuery): Promise<KeyList> {
-  // Older releases know only the plain list.
+  // The plain list needs no fields, and no store that can query.
   const query = where.trim() === '' ? {} : await queryOf(portal, kind, where)
   const items: KeyList['items'][number][] = []
   for await (const item of portal.stream(`${kind}#${LIST}`, { prefix, after, ...query })) {

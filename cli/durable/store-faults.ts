@@ -31,8 +31,7 @@ function kindsWithSeveralStores(replicas: readonly Omit<EntityReplica, 'fault'>[
   for (const { kinds, storeGroup } of replicas) {
     if (storeGroup === undefined) continue
     for (const kind of kinds) {
-      if (!firstStores.has(kind)) firstStores.set(kind, storeGroup)
-      if (firstStores.get(kind) !== storeGroup) split.add(kind)
+      if (firstStores.getOrInsert(kind, storeGroup) !== storeGroup) split.add(kind)
     }
   }
   return split

@@ -9,27 +9,17 @@ export function quoted(text: string): string {
   return `'${fit(visible(text), KEY_COLUMNS)}'`
 }
 
-/** A replica's timer counts as text, without those that it lacks if it runs release 0.3.0. */
 export function showTimerCounts(stats: EntityStats): string {
-  const {
-    timersFired,
-    timersFailed,
-    timersRefused,
-    runningTimers,
-    waitingTimers,
-    timerDelayMs,
-    failingTimers,
-    parkedTimers,
-  } = stats
+  const { timersFailed, timersRefused, timerDelayMs } = stats
+  const delay = timerDelayMs > 0 ? ` (for up to ${showMs(timerDelayMs)})` : ''
   const counts = [
-    [timersFired, 'done'],
-    [runningTimers, 'running'],
-    [waitingTimers, timerDelayMs ? `due (for up to ${showMs(timerDelayMs)})` : 'due'],
-    [failingTimers, 'failing'],
-    [parkedTimers, 'parked'],
-  ] as const
-  const known = counts.filter(([count]) => count !== undefined).map(([count, label]) => `${count} ${label}`)
-  const parts = [known.join(', ')]
+    `${stats.timersFired} done`,
+    `${stats.runningTimers} running`,
+    `${stats.waitingTimers} due${delay}`,
+    `${stats.failingTimers} failing`,
+    `${stats.parkedTimers} parked`,
+  ]
+  const parts = [counts.join(', ')]
   if (timersFailed) parts.push(showCount(timersFailed, 'failed attempt'))
   if (timersRefused) parts.push(showCount(timersRefused, 'refused commit'))
   return `timers and sends: ${parts.join('; ')}`
@@ -38,24 +28,24 @@ export function showTimerCounts(stats: EntityStats): string {
 export function showFailure(failure: EntityStats['failures'][number]): string {
   const { key, name, function: called, attempts, isParked, error } = failure
   const what = `${name === undefined ? 'a send' : `timer ${quoted(name)}`} of ${quoted(key)}`
-  const tries = `${isParked === true ? 'parked after ' : ''}${showCount(attempts, 'attempt')}`
+  const tries = `${isParked ? 'parked after ' : ''}${showCount(attempts, 'attempt')}`
   return `${what}, ${tries}${called === undefined ? '' : ` of ${visible(called)}`}: ${visible(error)}`
 }
 
 /** A line for each failure, and one for those that the vitals leave out. */
-export function failureLines({ kind, failures, failingTimers, parkedTimers = 0 }: EntityStats): string[] {
+export function failureLines({ kind, failures, failingTimers, parkedTimers }: EntityStats): string[] {
   const more = failingTimers + parkedTimers - failures.length
   const rest = `and ${more} more: 'greenroom entities failing ${visible(kind)}' lists all`
   return [...failures.map(showFailure), ...(more > 0 ? [rest] : [])]
 }
 
-export function heldKeyLines({ heldKeys = [] }: EntityStats): string[] {
+export function heldKeyLines({ heldKeys }: EntityStats): string[] {
   return heldKeys.map(
     ({ key, function: called, heldMs }) => `${visible(called)} has held the key ${quoted(key)} for ${showMs(heldMs)}`,
   )
 }
 
-export function scheduleLines({ schedules = [] }: EntityStats): string[] {
+export function scheduleLines({ schedules }: EntityStats): string[] {
   return schedules.map(
     ({ name, cron, timeZone, key, next, skipped }) =>
       `schedule ${quoted(name)} of ${quoted(key)}: ${visible(cron)} in ${visible(timeZone)}, next ${showTime(next)} local time${skipped ? `; ${showCount(skipped, 'time')} skipped` : ''}`,

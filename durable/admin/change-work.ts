@@ -58,7 +58,7 @@ async function loadTargets(store: Store, targets: readonly Target[], needsState:
     if (timer === undefined || !isWork(timer) || !targets.some(({ id }) => id === timer.id)) continue
     const { body: _body, ...entry } = timer
     loaded.timers.push(entry)
-    if (!loaded.rows.has(timer.path)) loaded.rows.set(timer.path, result)
+    loaded.rows.getOrInsert(timer.path, result)
   }
   return loaded
 }

@@ -5,7 +5,6 @@ import {
   DeadlineExceeded,
   GreenroomError,
   InvalidArgument,
-  NotExposed,
   NotGranted,
   ProtocolError,
   RemoteActorError,
@@ -25,8 +24,8 @@ import { StoreFailed } from '../store/store.ts'
 import { isStart } from './starter.ts'
 
 /**
- * The name under which refusals of pages' requests are kept. An older replica refuses users and feeds, but serves the
- * same function to actors.
+ * The name under which refusals of pages' requests are kept. A replica whose code has no `allow` refuses users,
+ * but serves the same function to actors.
  */
 export function pageRefusalKey(functionId: string): string {
   return `${functionId} for pages`
@@ -46,8 +45,8 @@ export class Attempts {
   readonly #isStream: boolean
   /** The replicas that have failed since the last pause. */
   #skipped: Set<Member> | undefined
-  /** The replicas whose code or release cannot serve this request, with their reasons. */
-  #unable: Map<Member, Error> | undefined
+  /** The replicas whose code cannot serve this request. */
+  #unable: Set<Member> | undefined
   #pauses = 0
   #failingSince: number | undefined
   #tooNewSince: number | undefined
@@ -126,8 +125,8 @@ export class Attempts {
     if (code === 'UNAVAILABLE') return this.#skip(replica, new StoreFailed(message, { isTransient: true }))
     if (code === 'STORE_FAILED') return this.#skipOrThrow(replica, new StoreFailed(message))
     if (code === 'FIELDS_STALE') return this.#skip(replica, new GreenroomError('FIELDS_STALE', message))
-    if (code === 'FIELDS_FAILED') return this.unable(replica, new GreenroomError('FIELDS_FAILED', message))
-    if (code === 'UNKNOWN_FIELD') return this.unable(replica, new InvalidArgument(message))
+    if (code === 'FIELDS_FAILED') return this.#markUnable(replica, new GreenroomError('FIELDS_FAILED', message))
+    if (code === 'UNKNOWN_FIELD') return this.#markUnable(replica, new InvalidArgument(message))
     if (code === 'STORE_MISMATCH' || code === 'OUT_OF_ORDER') throw new GreenroomError(code, message)
     if (code === 'NOT_ALLOWED') throw new NotGranted(undefined, message)
     if (code === 'UNREADABLE') throw new Error(message)
@@ -156,15 +155,6 @@ export class Attempts {
     warnRarely(this.#replicas, 'store', `${this.#functionId} waits for a replica, because ${message}`)
     this.#lastError = new StoreFailed(message, { isTransient: code === 'UNAVAILABLE' })
     await this.pause()
-  }
-
-  /** Passes over a replica that cannot serve this one request, as during a deploy. Throws once none can. */
-  unable(replica: Member, error: Error): void {
-    this.#skipped = (this.#skipped ?? new Set()).add(replica)
-    this.#unable = (this.#unable ?? new Map<Member, Error>()).set(replica, error)
-    if (!this.#replicas.candidates(this.#functionId).every((one) => this.#unable!.has(one))) return
-    // The error of a replica that has understood the request says more than an old release's NotExposed.
-    throw this.#unable.values().find((one) => !(one instanceof NotExposed)) ?? error
   }
 
   /** Waits a little longer each time, and then tries all replicas again. */
@@ -207,6 +197,13 @@ export class Attempts {
   #skip(replica: Member, error: Error): void {
     this.#skipped = (this.#skipped ?? new Set()).add(replica)
     this.#lastError = error
+  }
+
+  /** Passes over a replica that cannot serve this one request, as during a deploy. Throws once none can. */
+  #markUnable(replica: Member, error: Error): void {
+    this.#skipped = (this.#skipped ?? new Set()).add(replica)
+    this.#unable = (this.#unable ?? new Set()).add(replica)
+    if (this.#replicas.candidates(this.#functionId).every((one) => this.#unable!.has(one))) throw error
   }
 
   /** Remembers that a replica does not serve this call. Throws once none does. */

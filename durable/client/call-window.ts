@@ -54,8 +54,7 @@ export class CallWindow {
    */
   acquire(path: string, functionId: string, isNested: boolean, scope: CancelScope): Promise<void> | undefined {
     const name = this.#functions.size < MAX_FUNCTIONS || this.#functions.has(functionId) ? functionId : '*'
-    const fn = this.#functions.get(name) ?? { inFlight: 0, held: new Fifo() }
-    this.#functions.set(name, fn)
+    const fn = this.#functions.getOrInsertComputed(name, () => ({ inFlight: 0, held: new Fifo() }))
     const key = this.#keys.get(path) ?? this.#addKey(path, fn)
     key.hasNested ||= isNested
     if (isNested && key.inFlight === 0 && hasHeld(key)) this.#sendHeld(key)

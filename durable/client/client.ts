@@ -1,7 +1,6 @@
 import { gatewayLinkOf } from '../../features/guest/feature.ts'
 import { showKey } from '../../node/actor/show-key.ts'
 import { Condition } from '../../node/async/condition.ts'
-import { NotExposed } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -11,7 +10,6 @@ import { actingUser } from '../../rpc/access/users.ts'
 import { type Layered, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { CallScope, isUsersCall } from '../../rpc/caller/call-scope.ts'
 import { CALL_BY_ID } from '../../rpc/caller/portal.ts'
-import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { atCallSite } from '../../rpc/codec/call-site.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { isQuery } from '../kind/address.ts'
@@ -28,7 +26,7 @@ import {
   type QueryRequest,
   READ,
   type Reply,
-  WATCH,
+  type WATCH,
 } from '../kind/protocol.ts'
 import type { Erased, EraseOptions } from '../kind/query-types.ts'
 import type { StartOrder } from '../kind/run-requests.ts'
@@ -36,7 +34,7 @@ import type { KindReplicas } from '../routing/kind-replicas.ts'
 import { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { pack, pathOf } from '../store/format.ts'
 import { StoreFailed } from '../store/store.ts'
-import { newId, Invocation } from '../transaction/invocation.ts'
+import { Invocation, newId } from '../transaction/invocation.ts'
 import { trackSelfWait } from '../workflow/self-waits.ts'
 import { Attempts, refusalKeyOf } from './attempts.ts'
 import { routed } from './choose-view.ts'
@@ -127,7 +125,7 @@ export class EntityClient {
   read(kind: string, key: string, options: Options): Promise<unknown> {
     this.testHooks?.onRead(kind, key)
     const requests = Invocation.current()?.of.step
-    const read = (): Promise<unknown> => this.#readAnyRelease(kind, key, options)
+    const read = (): Promise<unknown> => this.#read(kind, key, options)
     return requests === undefined ? read() : requests.retryThroughOutage(read, mayWait(options))
   }
 
@@ -212,22 +210,6 @@ export class EntityClient {
 
   #recordPurged(kind: string, purged: number | undefined): void {
     this.#purged.set(kind, Math.max(this.#purged.get(kind) ?? 0, purged ?? 0))
-  }
-
-  async #readAnyRelease(kind: string, key: string, { signals, timeoutMs = ENTITY_CALL_MS }: Options): Promise<unknown> {
-    const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, `reading an entity '${kind}'`)
-    scope.key = key
-    try {
-      return await this.#read(kind, key, scope)
-    } catch (error) {
-      // Replicas of release 0.3.0 cannot read, but the first state of a watch is the same.
-      const isUnknown = refusesFunction(error) && (error as Error).cause instanceof NotExposed
-      if (isUnknown && actingUser(scope) === undefined)
-        for await (const state of this.#stream(kind, WATCH, key, scope, () => key)) return state
-      throw atCallSite(error)
-    } finally {
-      scope.close()
-    }
   }
 
   /** @param endsAtDrain set for another actor's watch, which would hold up this actor's drain */
@@ -342,16 +324,16 @@ export class EntityClient {
    */
   starterOf(kind: string, name: string): Starter | undefined {
     if (!isStart(kind, name) || actingUser(currentScope()) !== undefined) return undefined
-    if (!this.#starters.has(kind)) this.#starters.set(kind, new Starter(this.#runtime, kind))
-    return this.#starters.get(kind)
+    return this.#starters.getOrInsertComputed(kind, () => new Starter(this.#runtime, kind))
   }
 
   #windowOf({ record: { peerId } }: Member): CallWindow {
-    if (!this.#windows.has(peerId)) this.#windows.set(peerId, new CallWindow())
-    return this.#windows.get(peerId)!
+    return this.#windows.getOrInsertComputed(peerId, () => new CallWindow())
   }
 
-  async #read(kind: string, key: string, scope: CallScope): Promise<unknown> {
+  async #read(kind: string, key: string, { signals, timeoutMs = ENTITY_CALL_MS }: Options): Promise<unknown> {
+    const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, `reading an entity '${kind}'`)
+    scope.key = key
     const functionId = `${kind}#${READ}`
     const replicas = this.directory.replicasOf(kind)
     const attempts = new Attempts(replicas, refusalKeyOf(functionId, scope), key, scope)
@@ -365,7 +347,9 @@ export class EntityClient {
         attempts.refused(replica, reply)
       }
     } catch (error) {
-      throw attempts.explain(error)
+      throw atCallSite(attempts.explain(error))
+    } finally {
+      scope.close()
     }
   }
 

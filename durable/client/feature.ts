@@ -12,7 +12,6 @@ import {
   ENTITY_PROBE,
   ENTITY_QUEUE,
   ENTITY_TIMERS,
-  ENTITY_WAITS,
 } from '../kind/builtins.ts'
 import { kinds } from '../kind/kind.ts'
 import type { FeedChange, FeedNews } from '../kind/protocol.ts'
@@ -33,7 +32,6 @@ const gatewayEntities = new LazyState<GatewayEntities, [EntityClient]>(
 export const entities: Feature = {
   beforeConfigure: () => (isBeingChecked() ? haltForCheck() : undefined),
   builtins: [
-    serve(ENTITY_WAITS, (runtime: ActorRuntime, _peer, path) => replicaState.of(runtime)?.waitsOf(path) ?? []),
     serve(ENTITY_FEED, serveFeed),
     serve(ENTITY_PROBE, serveProbe),
     serve(ENTITY_MARK, (runtime: ActorRuntime, peer, id) => replicaState.of(runtime)?.hasMark(peer, id) ?? null),

@@ -1,5 +1,5 @@
 import * as option from '../../node/input/option-types.ts'
-import { type OptionTypes, readOptions, renamedTo } from '../../node/input/read-options.ts'
+import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { graceType, type Layered, layerOptions } from '../../rpc/caller/call-options.ts'
 import { copyArguments } from '../../rpc/caller/request.ts'
@@ -16,10 +16,8 @@ import { watcher } from '../../rpc/streams/watcher.ts'
 import type { EntityClient } from './client.ts'
 import { entityClients } from './feature.ts'
 
-const timeoutMs = option.milliseconds(0, IDEMPOTENT_MS)
 const CALL_OPTIONS: OptionTypes<EntityCallOptions> = {
-  timeoutMs,
-  timeout: renamedTo('timeoutMs', timeoutMs),
+  timeoutMs: option.milliseconds(0, IDEMPOTENT_MS),
   signal: option.signal,
   id: idType,
   fresh: option.boolean,

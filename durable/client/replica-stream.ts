@@ -11,14 +11,12 @@ export interface StreamRequest {
   readonly key?: string | undefined
   /** Opens a stream of replies. */
   readonly open: (portal: Member['portal']) => AsyncIterable<unknown>
-  /** Returns the error to report if a failure shows that the replica's release is too old for this request. */
-  readonly explainOld?: (error: unknown, replica: Member) => Error | undefined
 }
 
 /** Yields the items of a replica's stream, and opens another whenever one ends. */
 export async function* streamFromReplicas(
   replicas: KindReplicas,
-  { functionId, key, open, explainOld }: StreamRequest,
+  { functionId, key, open }: StreamRequest,
   scope: CallScope,
 ): AsyncGenerator<unknown, never> {
   const attempts = new Attempts(replicas, refusalKeyOf(functionId, scope), key, scope, true)
@@ -41,9 +39,7 @@ export async function* streamFromReplicas(
           } else end = reply
         }
       } catch (error) {
-        const tooOld = explainOld?.(error, replica)
-        if (tooOld === undefined) attempts.failed(replica, error)
-        else attempts.unable(replica, tooOld)
+        attempts.failed(replica, error)
         continue
       } finally {
         // A silent replica's stream is closed when it speaks again. If it fails instead, nobody reads it any more.

@@ -62,11 +62,9 @@ export class SharedWatches {
   }
 
   #feedOf(replicas: KindReplicas, replica: Member, functionId: string): Feed {
-    const feeds = this.#feeds.get(replica) ?? new Map<string, Feed>()
+    const feeds = this.#feeds.getOrInsertComputed(replica, () => new Map())
     const open = (): Feed => new Feed(replicas, replica, functionId, () => feeds.delete(functionId))
-    const feed = feeds.get(functionId) ?? this.#runtime.scope.runInStartContext(open)
-    this.#feeds.set(replica, feeds.set(functionId, feed))
-    return feed
+    return feeds.getOrInsertComputed(functionId, () => this.#runtime.scope.runInStartContext(open))
   }
 }
 

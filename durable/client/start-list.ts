@@ -92,6 +92,6 @@ export class StartList {
     if (this.#bytes > MAX_LISTED_BYTES)
       throw new LimitExceeded('MAX_LISTED_BYTES', `startMany got over ${MAX_LISTED_BYTES} bytes: split the list`)
     if (this.#replaces) this.#starts.delete(start.key)
-    if (!this.#starts.has(start.key)) this.#starts.set(start.key, start)
+    this.#starts.getOrInsert(start.key, start)
   }
 }

@@ -4,9 +4,8 @@ import type { Member } from '../../patterns/service/member.ts'
 import { ENTITY_CHANGED, MAX_CHANGED_PATHS } from '../kind/builtins.ts'
 import { Outbox } from '../routing/outbox.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
-import { isOldReplica, isReleaseKnown, recordRelease } from '../routing/replica-release.ts'
 import { hasStore } from '../routing/store-group.ts'
-import { declarationPath, splitPath } from '../store/format.ts'
+import { splitPath } from '../store/format.ts'
 
 /** Changed keys that wait to be sent to one replica. That replica's poll finds any further changes. @limit Internal */
 const MAX_WAITING_CHANGES = 10_000
@@ -19,8 +18,7 @@ class ChangeOutbox extends Outbox {
   }
 
   tell(path: string): void {
-    // A replica of release 0.3.0 takes no notices. It needs none, because it polls all its watched rows.
-    if (this.refusedAt !== undefined || this.#paths.size >= MAX_WAITING_CHANGES) return
+    if (this.#paths.size >= MAX_WAITING_CHANGES) return
     this.#paths.add(path)
     this.flush()
   }
@@ -28,8 +26,7 @@ class ChangeOutbox extends Outbox {
   protected async sendNext(): Promise<void> {
     const paths = this.#paths.values().take(MAX_CHANGED_PATHS).toArray()
     for (const path of paths) this.#paths.delete(path)
-    const answer = await this.request(ENTITY_CHANGED, paths)
-    recordRelease(this.replica, answer === true ? 'since 0.6.0' : 'before 0.6.0')
+    await this.request(ENTITY_CHANGED, paths)
   }
 
   protected discard(): void {
@@ -69,19 +66,9 @@ export class ChangeNotices {
     if (replica !== undefined) this.#send(path, replica)
   }
 
-  /** Whether any other replica of a kind may be older than 0.6.0. Each unknown replica gets a notice, whose answer shows that. */
-  mayHaveOldReplica(kind: string): boolean {
-    const all = this.#directory.replicasOf(kind).router.members.select()
-    const others = all.filter(({ record }) => record.peerId !== this.#runtime.self.id)
-    const unknown = others.filter((replica) => !isReleaseKnown(replica))
-    for (const replica of unknown) this.#send(declarationPath(kind), replica)
-    return unknown.length > 0 || others.some(isOldReplica)
-  }
-
   #send(path: string, replica: Member): void {
-    const outbox =
-      this.#outboxes.get(replica) ?? new ChangeOutbox(this.#runtime, replica, 'notices of changed entities')
-    this.#outboxes.set(replica, outbox)
+    const open = (): ChangeOutbox => new ChangeOutbox(this.#runtime, replica, 'notices of changed entities')
+    const outbox = this.#outboxes.getOrInsertComputed(replica, open)
     outbox.tell(path)
   }
 }

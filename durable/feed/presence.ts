@@ -67,9 +67,7 @@ export class Presence {
   }
 
   #keyOf(path: string): KeyPresence {
-    const key = this.#keys.get(path) ?? new KeyPresence()
-    this.#keys.set(path, key)
-    return key
+    return this.#keys.getOrInsertComputed(path, () => new KeyPresence())
   }
 
   #forgetIfUnused(path: string, key: KeyPresence): void {

@@ -144,8 +144,7 @@ export class ServedFeed {
 
   #markDue(watcher: Watcher): void {
     if (watcher.row === undefined) return
-    const due = this.#due.get(watcher.path) ?? new Set()
-    this.#due.set(watcher.path, due.add(watcher))
+    this.#due.getOrInsertComputed(watcher.path, () => new Set()).add(watcher)
     this.#changed.notify()
   }
 

@@ -53,8 +53,7 @@ export class Watches {
 
   /** Returns a function that stops listening. */
   listen(path: string, listener: RowListener): () => void {
-    const watched = this.#watched.get(path) ?? new Watched()
-    this.#watched.set(path, watched)
+    const watched = this.#watched.getOrInsertComputed(path, () => new Watched())
     watched.listeners.add(listener)
     watched.joining.add(listener)
     this.#poll.start()

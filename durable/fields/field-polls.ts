@@ -13,7 +13,7 @@ export function startFieldPolls(scope: CancelScope, store: Store, upkeeps: Reado
   let lastStamp: string | undefined
   const task = storeTask(scope, 'polling the fields', FIELDS_POLL_MS, async () => {
     const stamp = await store.changeStamp?.()
-    for (const upkeep of upkeeps.values()) upkeep.followReplicas()
+    for (const upkeep of upkeeps.values()) upkeep.followOwner()
     if (stamp !== undefined && stamp === lastStamp) return FIELDS_POLL_MS
     await followDeclarations(store, upkeeps)
     await followStaleRows(store, upkeeps)

@@ -16,7 +16,6 @@ export interface LayoutTaskOptions {
   readonly kind: string
   /** Undefined while another replica owns the declaration. */
   readonly layout: () => FieldLayout | undefined
-  readonly mayHaveOldReplica: () => boolean
 }
 
 /** Keeps a kind's indexes and SQL view up to date. */
@@ -25,7 +24,6 @@ export class LayoutTask {
   readonly #task: BackgroundTask
   #lastMs = 0
   #wait: string | undefined
-  #hasKeptOldIndexes = false
 
   constructor(options: LayoutTaskOptions) {
     this.#options = options
@@ -47,25 +45,15 @@ export class LayoutTask {
     await this.#task.run()
   }
 
-  /** Drops the indexes of an earlier release once its last replica has gone. */
-  followReplicas(): void {
-    if (this.#hasKeptOldIndexes && !this.#options.mayHaveOldReplica()) this.#task.wake()
-  }
-
   async #apply(): Promise<void> {
-    this.#hasKeptOldIndexes = false
     const layout = this.#options.layout()
     if (layout === undefined) return
-    const keepsOldIndexes = (): boolean => {
-      this.#hasKeptOldIndexes ||= this.#options.mayHaveOldReplica()
-      return this.#hasKeptOldIndexes
-    }
     const onWait = (why: string | undefined): void => {
       this.#wait = why
     }
     const began = performance.now()
     try {
-      await this.#options.store.indexFields?.(layout, { keepsOldIndexes, onWait })
+      await this.#options.store.indexFields?.(layout, { onWait })
     } finally {
       this.#lastMs = performance.now() - began
     }

@@ -40,25 +40,22 @@ export class FieldUpkeep {
   readonly #repairs: BackgroundTask
   readonly #reviews: BackgroundTask
   readonly #layouts: LayoutTask
-  readonly #mayHaveOldReplica: () => boolean
   /** The declaration as this replica last read or wrote it. */
   #declared: Declaration | undefined
   /** The revision of the declaration's row at the last read. */
   #declaredRev = 0
   #mustClaim = true
-  #hasJoined = false
   /** Polls in a row that have not found the owner among the replicas. */
   #ownerAbsences = 0
   /** By `performance.now()`. */
   #nextReviewAt = 0
 
   /** @throws InvalidArgument if the kind's `fields` or `indexes` are invalid */
-  constructor(runtime: ActorRuntime, kind: Kind, store: Store, mayHaveOldReplica: () => boolean) {
+  constructor(runtime: ActorRuntime, kind: Kind, store: Store) {
     const { scope } = runtime
     this.fields = new KindFields(kind)
     this.#runtime = runtime
     this.#store = store
-    this.#mayHaveOldReplica = () => !this.#hasJoined || mayHaveOldReplica()
     this.#types = new FieldTypes(this.fields, () => this.#declaring.wake())
     this.#repair = new Repair(store, this.fields, (values) => this.#types.record(values))
     this.#declaring = storeTask(scope, `declaring the fields of '${kind.name}'`, FIELDS_POLL_MS, () => this.#declare())
@@ -71,7 +68,6 @@ export class FieldUpkeep {
       store,
       kind: kind.name,
       layout: () => (this.isOwner ? this.layout : undefined),
-      mayHaveOldReplica: this.#mayHaveOldReplica,
     })
   }
 
@@ -97,7 +93,6 @@ export class FieldUpkeep {
 
   /** Claims the declaration again. While `setup` ran, another replica may have taken this one for gone. */
   onJoined(): void {
-    this.#hasJoined = true
     this.#mustClaim = true
     if (canQuery(this.#store)) this.#declaring.wake()
   }
@@ -111,11 +106,10 @@ export class FieldUpkeep {
     return { version: this.version, values }
   }
 
-  /** Checks whether the owner, and any replica of an old release, are still there. Call it at each poll. */
-  followReplicas(): void {
+  /** Checks whether the owner is still there. Call it at each poll. */
+  followOwner(): void {
     this.#ownerAbsences = this.#isOwnerPresent() || this.#runtime.drain.hasBegun ? 0 : this.#ownerAbsences + 1
     if (this.#ownerAbsences > 0) this.#declaring.wake()
-    this.#layouts.followReplicas()
   }
 
   /** A poll has found that some row may have changed. @param declaredRev the declaration's revision now */
@@ -210,8 +204,6 @@ export class FieldUpkeep {
     if (!this.isOwner || !this.#types.needsReview) return undefined
     const began = performance.now()
     if (began < this.#nextReviewAt) return this.#nextReviewAt - began
-    // A replica of release 0.5.0 would declare each type again that it has ever seen.
-    if (this.#mayHaveOldReplica()) return FIELDS_POLL_MS
     await this.#types.review(this.#store, this.version!)
     const ended = performance.now()
     this.#nextReviewAt = ended + Math.max(2 * FIELDS_POLL_MS, REVIEW_REST_FACTOR * (ended - began))

@@ -19,7 +19,7 @@ export const LIST_OPTIONS: OptionTypes<EntityQuery> = {
 export const REQUEST_OPTIONS: OptionTypes<QueryRequest> = { ...LIST_OPTIONS, count: option.boolean }
 const ERASE_OPTIONS: OptionTypes<EraseOptions> = { prefix: option.string(), key: option.string(), all: option.boolean }
 
-/** Whether checked options need more than the plain list, which every release has. */
+/** Whether checked options need more than the plain list, which every store has. */
 export function isQuery(request: QueryRequest): boolean {
   return Object.keys(request).some((name) => name !== 'prefix' && name !== 'after')
 }

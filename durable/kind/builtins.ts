@@ -19,14 +19,6 @@ export const ENTITY_FEED = defineBuiltin({
   result: returns<FeedNews>(),
 })
 
-/** Returns the paths of the entities that the running call of an entity is calling. Release 0.3.0 finds call cycles with it. */
-export const ENTITY_WAITS = defineBuiltin({
-  name: 'entityWaits',
-  needs: 'see',
-  args: [['path', option.string()]],
-  result: returns<string[]>(),
-})
-
 /** A search for a call cycle, on its way along the nested call from one entity's path to another. */
 export interface CycleProbe {
   /** Random, and the same on the whole way. */
@@ -85,7 +77,8 @@ export const ENTITY_TIMERS = defineBuiltin({
 /** Paths in one `entityChanged`. @limit Internal */
 export const MAX_CHANGED_PATHS = 256
 
-/** Has this replica drop these entities from its cache, and read those again that are watched there. Returns true, or before 0.6.0 nothing. */
+// The last release gives a queue's slots only to a replica that has answered true.
+/** Has this replica drop these entities from its cache, and read those again that are watched there. Returns true, or nothing if it has no store. */
 export const ENTITY_CHANGED = defineBuiltin({
   name: 'entityChanged',
   needs: 'membership',

@@ -5,7 +5,7 @@ import type { EntityFilter } from './query-types.ts'
 
 /**
  * Refuses a filter that a mistake, such as an unset variable, would widen to all tenants. Only callers check this, because
- * release 0.5.0 sends `undefined` for options that were left out.
+ * a replica may get `undefined` for options that were left out.
  *
  * @throws InvalidArgument
  */

@@ -101,8 +101,8 @@ export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFiel
  * `state`, and with `args`. Either may be left out.
  *
  * `args` has an entry for each function whose stored work has arguments. It gets the old arguments, and returns the list
- * of new ones. A replica warns when older work meets a migration without such an entry. Work that a release before 0.5.0
- * has stored counts as older than all migrations.
+ * of new ones. A replica warns when older work meets a migration without such an entry. Work that was stored without a
+ * version counts as older than all migrations.
  *
  * @example
  * ```ts

@@ -106,8 +106,6 @@ export interface Self<State> {
 export interface EntityCallOptions {
   /** Milliseconds for each call with its repeats, up to 24 hours. Default 30,000, and no limit for `watch`. */
   readonly timeoutMs?: number
-  /** @deprecated Use {@link timeoutMs}. */
-  readonly timeout?: number
   /** Aborting the signal cancels calls and watches, which reject with its reason. Default: none. */
   readonly signal?: AbortSignal
   /**

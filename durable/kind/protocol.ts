@@ -57,13 +57,13 @@ export type Envelope = readonly [
   expires: number,
   /** Whether an earlier attempt of the round may have committed, or still may. */
   isRepeat: boolean,
-  /** An idempotency id, and when its receipt may be purged. Releases before 0.6.0 ignore `step`. */
+  /** An idempotency id, and when its receipt may be purged. */
   id: readonly [id: string, expires: number, step?: CallingStep] | null,
   /** The paths that the outer calls of a nested call have locked. */
   chain: readonly string[],
   /** Only for a page's call, which has an `id` too. */
   order?: CallOrder | undefined,
-  /** Only for the start of a run. Releases before 0.6.0 ignore it. */
+  /** Only for the start of a run. */
   startOrder?: StartOrder,
 ]
 

@@ -18,7 +18,7 @@ export function readStartOptions(given: RunStartOptions, taker = 'run.with'): Ru
   return readOptions(taker, given, START_OPTIONS)
 }
 
-/** Returns undefined if checked options ask only for a plain start, which every release serves. */
+/** Returns undefined if checked options ask only for a plain start. */
 export function modeOf({ delayMs = 0, replace = false }: RunStartOptions): StartMode | undefined {
   return delayMs > 0 || replace ? { delayMs: Math.max(0, Math.ceil(delayMs)), replace } : undefined
 }

@@ -1,5 +1,5 @@
 // Types that find mistakes in the use of a kind. Where a type is unknown or generic they accept anything, because such
-// programs compiled with earlier releases.
+// a program may be right.
 // oxlint-disable typescript/no-explicit-any
 
 /** The functions of a kind whose type does not list them. */

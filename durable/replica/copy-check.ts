@@ -10,7 +10,6 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError, showActor } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { ENTITY_MARK } from '../kind/builtins.ts'
 import { storeGroup, storeIdOf } from '../routing/store-group.ts'
@@ -38,8 +37,6 @@ export class CopyCheck {
   readonly #store: Store
   /** The peer ids of replicas that have not answered yet. */
   readonly #asked = new Set<string>()
-  /** The peer ids of replicas of release 0.3.0, which cannot answer. */
-  #tooOld = new Set<string>()
 
   constructor(runtime: ActorRuntime, store: Store) {
     this.#runtime = runtime
@@ -54,26 +51,21 @@ export class CopyCheck {
   /** @throws StoreFailed */
   async check(): Promise<CopyVerdict> {
     const { self } = this.#runtime
-    const peers = this.#askablePeers()
+    const peers = this.#peers()
     if (peers.length === 0) return 'shared'
     const mark = await writeMark(this.#store, self.id)
-    let silent = 0
-    for (const peer of peers) {
+    for (const peer of peers.slice(0, MAX_SILENT_PEERS)) {
       const isSeen = await this.#askWithinLimit(peer, mark)
       if (isSeen === true) return 'shared'
       // The mark is read again here, because a failover of the database may have lost it for both replicas.
       if (isSeen === false) return (await hasMark(this.#store, self.id, mark)) ? this.#mismatchWith(peer) : 'unknown'
-      if (!this.#tooOld.has(peer.peerId)) silent += 1
-      if (silent === MAX_SILENT_PEERS) break
     }
-    return silent === 0 ? 'shared' : 'unknown'
+    return 'unknown'
   }
 
-  #askablePeers(): ActorRecord[] {
+  #peers(): ActorRecord[] {
     const actors = [...this.#runtime.discovery.state.registry.actors()]
-    const peers = this.#inRing(actors.filter((record) => storeIdOf(record) === this.#store.id))
-    this.#tooOld = this.#tooOld.intersection(new Set(peers.map(({ peerId }) => peerId)))
-    return peers.filter(({ peerId }) => !this.#tooOld.has(peerId))
+    return this.#inRing(actors.filter((record) => storeIdOf(record) === this.#store.id))
   }
 
   /** Orders the other replicas, beginning with the next. */
@@ -97,7 +89,6 @@ export class CopyCheck {
       const answer = await ask(this.#runtime.rpc.portal(targetOf(peer)), ENTITY_MARK, mark)
       return typeof answer === 'boolean' ? answer : undefined
     } catch (error) {
-      if (refusesFunction(error)) this.#tooOld.add(peer.peerId)
       // A replica that is gone or lacks its store proves nothing. The next one is asked.
       areaLog('store').debug(`${peer.name} did not say whether it shares the store: ${describeError(error)}`)
       return undefined

@@ -11,21 +11,13 @@ import { areaLog } from '../../node/actor/log.ts'
 import { backoffMs } from '../../node/async/backoff.ts'
 import { addNewest } from '../../node/async/bounded.ts'
 import { pause, waitAtMost } from '../../node/async/wait-at-most.ts'
-import {
-  describeError,
-  InvalidArgument,
-  NotExposed,
-  ProtocolError,
-  RemoteActorError,
-} from '../../node/errors/errors.ts'
+import { describeError, InvalidArgument } from '../../node/errors/errors.ts'
 import * as v from '../../node/input/shapes.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
-import { isNotGranted } from '../../rpc/access/decide.ts'
-import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { type CycleProbe, ENTITY_PROBE, ENTITY_WAITS } from '../kind/builtins.ts'
+import { type CycleProbe, ENTITY_PROBE } from '../kind/builtins.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { splitPath } from '../store/format.ts'
 import { callCycle, type InvokedCall } from '../transaction/invocation.ts'
@@ -131,22 +123,6 @@ class Probes {
     const replica = this.#directory.replicasOf(kind).choose(key)
     // Without a replica, no call holds the key.
     if (replica === undefined) return
-    try {
-      await ask(replica.portal, ENTITY_PROBE, probe)
-    } catch (error) {
-      if (!isUnknownBuiltin(error)) throw error
-      this.arrive(probe, await askWaits(replica.portal, probe.to))
-    }
+    await ask(replica.portal, ENTITY_PROBE, probe)
   }
-}
-
-/** An actor that requires grants refuses a built-in that it does not know. */
-function isUnknownBuiltin(error: unknown): boolean {
-  return isNotGranted(error) || (error instanceof RemoteActorError ? error.cause : error) instanceof NotExposed
-}
-
-/** A replica of release 0.3.0 takes no probes, but tells every member its waits. */
-async function askWaits(portal: Portal, path: string): Promise<string[]> {
-  const waits = await ask(portal, ENTITY_WAITS, path)
-  return v.read(v.list(PATH), waits, (why) => new ProtocolError(`the waits of an entity are malformed: ${why}`))
 }

@@ -69,7 +69,7 @@ export function failureStats(
     function: timer.function,
     attempts: timer.attempts,
     isParked: isParked(timer),
-    // Releases before 0.5.0 have stored secrets.
+    // The text may have been stored with its secrets.
     error: withoutHiddenValues(readTimer(timer).lastError),
   }))
   return { failingTimers: timers.length - parkedTimers, parkedTimers, failures }

@@ -79,7 +79,7 @@ export class ReplicaStore {
     return this.#health.problem ?? this.clock.problem
   }
 
-  /** A replica that has found a copy takes a group of its own. To all replicas, also older ones, that is a mismatch. */
+  /** A replica that has found a copy takes a group of its own. To all other replicas, that is a mismatch. */
   get group(): string {
     return storeGroup(this.store.id, this.copyMismatch === undefined ? undefined : this.#runtime.self.id)
   }

@@ -422,10 +422,7 @@ export class Replica {
     if (withFields.length === 0) return
     const { FieldUpkeep } = await import('../fields/upkeep.ts')
     const { startFieldPolls } = await import('../fields/field-polls.ts')
-    for (const kind of withFields) {
-      const mayHaveOldReplica = (): boolean => this.#notices.mayHaveOldReplica(kind.name)
-      this.#upkeeps.set(kind.name, new FieldUpkeep(this.#runtime, kind, this.#store, mayHaveOldReplica))
-    }
+    for (const kind of withFields) this.#upkeeps.set(kind.name, new FieldUpkeep(this.#runtime, kind, this.#store))
     if (isOnTrial()) {
       const { checkStoredRows } = await import('../fields/trial.ts')
       this.#fieldsWarning = await checkStoredRows(
@@ -499,7 +496,7 @@ export class Replica {
 
   /**
    * Refuses requests if the replicas' stores differ, or if this replica's store fails while another replica's works.
-   * Callers of release 0.3.0 do not avoid such a replica by themselves.
+   * A caller may not have heard of that yet.
    */
   #refuseForStore(kind: Kind): Refusal | undefined {
     const { mismatch } = this.#served.get(kind.name)!

@@ -46,7 +46,7 @@ interface ObservedBeat {
   readonly silentMs: number
 }
 
-/** A replica is judged by its heartbeat in the store. Without a heartbeat, as in release 0.5.0, it is judged by the mesh. */
+/** A replica is judged by its heartbeat in the store. Without a heartbeat, it is judged by the mesh. */
 export class Liveness {
   readonly heartbeat: Heartbeat
   readonly mesh: MeshLiveness

@@ -3,10 +3,9 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
-import { isClockFaked, wallTime } from '../../node/scopes/clock.ts'
+import { isClockFaked } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Member } from '../../patterns/service/member.ts'
-import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { type ArgumentsOf, ask, type ValueBuiltin } from '../../rpc/functions/define-builtin.ts'
 
 type Receiver<News> = (peer: string, news: News) => Promise<void>
@@ -27,8 +26,6 @@ export function receiveLocally<B extends ValueBuiltin>(
 
 /** The notices of one type that wait for one replica. A subclass keeps them, and this class sends one request at a time. */
 export abstract class Outbox {
-  /** The wall time at which the replica was found to accept no such notices, as in release 0.3.0. */
-  refusedAt: number | undefined
   protected readonly runtime: ActorRuntime
   protected readonly replica: Member
   readonly #subject: string
@@ -47,7 +44,7 @@ export abstract class Outbox {
   protected abstract sendNext(): Promise<void>
 
   /** Drops all notices, after a request has failed. */
-  protected abstract discard(error: unknown): void
+  protected abstract discard(): void
 
   /** For how long this outbox has been sending without a break. */
   protected get busyMs(): number {
@@ -76,8 +73,7 @@ export abstract class Outbox {
     try {
       while (!this.isEmpty && !this.runtime.scope.cancelled) await this.sendNext()
     } catch (error) {
-      if (refusesFunction(error)) this.refusedAt = wallTime()
-      this.discard(error)
+      this.discard()
       areaLog('store').debug(`${this.#subject} for ${this.replica.record.name} were lost: ${describeError(error)}`)
     } finally {
       this.#busySince = undefined

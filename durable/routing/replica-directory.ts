@@ -17,11 +17,6 @@ export class ReplicaDirectory {
   }
 
   replicasOf(kind: string): KindReplicas {
-    let replicas = this.#replicas.get(kind)
-    if (replicas === undefined) {
-      replicas = new KindReplicas(this.#runtime, this.#routers, kind)
-      this.#replicas.set(kind, replicas)
-    }
-    return replicas
+    return this.#replicas.getOrInsertComputed(kind, () => new KindReplicas(this.#runtime, this.#routers, kind))
   }
 }

@@ -2,10 +2,10 @@
 //
 // The attempt gives the row a marked revision, and names its timer in a receipt of the same write. The key is held for as
 // long as the row has that revision and the timer has its claim. So a hold needs no write to end it, and a row that is not
-// held needs no further read. To older releases it is a revision like any other.
+// held needs no further read.
 import type { StoredReceipt, StoreRequest, StoreResult, TimerEntry } from './store.ts'
 
-/** A marked revision has this remainder. Older releases write one by chance, which costs a read that finds no receipt. */
+/** A marked revision has this remainder. A stored row may have one by chance, which costs a read that finds no receipt. */
 const MARK = 1_021
 const MODULUS = 1_024
 

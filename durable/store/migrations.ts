@@ -24,7 +24,7 @@ export interface StoreSchema extends AsyncDisposable {
   readonly name?: string
   /** All migrations that this build knows, in order. */
   readonly migrations: readonly Migration[]
-  /** Whether the URL names a schema, but this is the store that release 0.3.0 used in its place. */
+  /** Whether the URL names a schema, but the store in the default schema is used in its place. */
   readonly isFallback: boolean
   /** Whether it is in PostgreSQL's schema `public`. */
   readonly isPublic: boolean

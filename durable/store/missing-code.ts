@@ -1,5 +1,5 @@
-// How a timer's `error` says that no replica had the code to run it. Such a failure uses no attempt. Releases 0.3.0 and
-// 0.4.0 store these texts too, and 0.4.0 recognises them. Do not reword them.
+// How a timer's `error` says that no replica had the code to run it. Such a failure uses no attempt. These texts are
+// part of the stored format, so do not reword them.
 
 const LACKED_CODE = /^the state of "|^the arguments for "|^NotExposed: '[\w.-]+' has no function '/
 
@@ -12,7 +12,6 @@ export function missingMigrationText(path: string, version: number, migrations: 
   return `the state of ${JSON.stringify(path)} has version ${version}, but this code has migrations up to ${migrations}: run the newer code`
 }
 
-/** Releases before 0.5.0 store no version of arguments, and so do not know this text. */
 export function missingArgumentsText(name: string, version: number, migrations: number): string {
   return `the arguments for ${JSON.stringify(name)} have version ${version}, but this code has migrations up to ${migrations}: run the newer code`
 }

@@ -34,7 +34,7 @@ export function placeWarnings({ isFallback, isPublic, location }: StoreSchema): 
     ]
   if (!isFallback) return []
   return [
-    `the schema of ${location} has no store, so the one in the schema greenroom is used, as release 0.3.0 did: ` +
+    `the schema of ${location} has no store, so the one in the schema greenroom is used: ` +
       "remove 'schema' from the URL, or begin an empty store there with 'greenroom entities migrate --create'",
   ]
 }
@@ -47,7 +47,7 @@ export async function refuseForeignFallback(schema: StoreSchema, mesh: string | 
   if (Object.hasOwn(meshes, mesh) || others.length === 0) return
   throw new StoreFailed(
     `the schema of ${schema.location} has no store, and the one in the schema greenroom is used by ${showMeshes(others)}: ` +
-      "begin an empty store with 'greenroom entities migrate --create', or remove 'schema' from the URL to share that one, as release 0.3.0 did",
+      "begin an empty store with 'greenroom entities migrate --create', or remove 'schema' from the URL to share that one",
   )
 }
 

@@ -1,11 +1,11 @@
-// The body of a timer or send. Older releases read only its first two items.
+// The body of a timer or send. Its third item, the version, is left out if it is 0.
 import { pack, unpack } from './format.ts'
 
 export interface StoredCall {
   /** The function's name. */
   readonly name: string
   readonly args: readonly unknown[]
-  /** The number of migrations that its kind had when it was stored. It is 0 for work of releases before 0.5.0. */
+  /** The number of migrations that its kind had when it was stored. Work that was stored without one has 0. */
   readonly version: number
 }
 

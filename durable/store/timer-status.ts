@@ -1,4 +1,4 @@
-// Reads and writes the status of a stored timer. It is encoded in the columns of release 0.3.0, so that its replicas and
+// Reads and writes the status of a stored timer. It is encoded in the columns of release 0.3.0, so that stored timers and
 // users' own stores keep working. Add no further mark here: the next one gets a column.
 //
 //   status     due              error

@@ -48,7 +48,7 @@ export class AttemptRecorder {
       case 'committed':
         return this.#recordSuccess(work)
       case 'gone':
-        return await this.#forgetUnlessOverwritten(work)
+        return this.#context.queues.remove(work)
       case 'replaced':
         return this.requeue(work, result.timer)
       case 'unable':
@@ -92,7 +92,7 @@ export class AttemptRecorder {
 
   async park(work: Work): Promise<void> {
     const parked = withStatus(work.timer, { type: 'parked', lastError: readTimer(work.timer).lastError })
-    const isParked = await this.#swap(work, work.timer, parked)
+    const isParked = await this.#swap(work.timer, parked)
     if (isParked) this.#log.failed(work, parked, Infinity)
     this.#context.queues.remove(work)
   }
@@ -114,9 +114,7 @@ export class AttemptRecorder {
     const { clock, queues, countsOf } = this.#context
     const now = clock.now()
     const failed = afterFailure(work, stored, failure, now)
-    const isRecorded = await (failure.mayBeOutage
-      ? this.#swapOnce(work, stored, failed)
-      : this.#swap(work, stored, failed))
+    const isRecorded = await (failure.mayBeOutage ? this.#swapOnce(stored, failed) : this.#swap(stored, failed))
     if (isRecorded === undefined)
       return await this.#recordDiscarded(work, stored, { code: 'UNAVAILABLE', message: failure.text })
     const counts = countsOf(work.kind)
@@ -132,7 +130,7 @@ export class AttemptRecorder {
   }
 
   async #recordDiscarded(work: Work, claim: TimerEntry, { code, message }: Refusal): Promise<void> {
-    const isReleased = await this.#swap(work, claim, work.timer)
+    const isReleased = await this.#swap(claim, work.timer)
     // The store has made the commit, and only its answer was lost.
     if (!isReleased && code === 'UNAVAILABLE') return
     this.#context.countsOf(work.kind).timersRefused += 1
@@ -142,27 +140,22 @@ export class AttemptRecorder {
 
   /** Removes the claim without counting an attempt, because the function is not at fault. The timer stays in the queue. */
   async #releaseClaim(work: Work, claim: TimerEntry): Promise<void> {
-    await this.#swap(work, claim, work.timer)
-  }
-
-  async #forgetUnlessOverwritten(work: Work): Promise<void> {
-    const isRestored = failuresOf(work.timer) > 0 && (await this.#swapOverwritten(work, work.timer))
-    if (!isRestored) this.#context.queues.remove(work)
+    await this.#swap(claim, work.timer)
   }
 
   /** Tries until the store answers, because a claim that stays would be mistaken for a crash. */
-  async #swap(work: Work, from: TimerEntry, to: TimerEntry): Promise<boolean> {
+  async #swap(from: TimerEntry, to: TimerEntry): Promise<boolean> {
     for (;;) {
-      const isSwapped = await this.#swapOnce(work, from, to)
+      const isSwapped = await this.#swapOnce(from, to)
       if (isSwapped !== undefined) return isSwapped
       await pause(ENTITY_POLL_MS, { timer: startRealTimer, scopes: [this.#context.runtime.scope] })
     }
   }
 
   /** Returns undefined if the store has failed. */
-  async #swapOnce(work: Work, from: TimerEntry, to: TimerEntry): Promise<boolean | undefined> {
+  async #swapOnce(from: TimerEntry, to: TimerEntry): Promise<boolean | undefined> {
     try {
-      return (await this.#swapUnlessChanged(from, to)) || (await this.#swapOverwritten(work, to))
+      return await this.#swapUnlessChanged(from, to)
     } catch (error) {
       this.#context.retryLog.report(`recording an attempt of ${JSON.stringify(from.path)}`, error)
       return undefined
@@ -178,17 +171,5 @@ export class AttemptRecorder {
       const ms = actorPauseMs(pauses)
       if (ms > 0) await pause(ms, { timer: startRealTimer, scopes: [runtime.scope] })
     }
-  }
-
-  /**
-   * Repeats a swap on a timer that an owner of release 0.3.0 has overwritten. Such an owner stores `lacksCode` over
-   * another replica's claim and count of attempts.
-   */
-  async #swapOverwritten({ timer, passed }: Work, to: TimerEntry): Promise<boolean> {
-    if (passed.length === 0) return false
-    const stored = await this.#context.loads.loadTimer(timer)
-    return (
-      stored?.id === timer.id && readTimer(stored).type === 'lacksCode' && (await this.#context.swaps.swap(stored, to))
-    )
   }
 }

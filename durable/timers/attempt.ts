@@ -290,9 +290,9 @@ function migrate(kind: Kind, index: number, name: string, args: readonly unknown
 }
 
 function warnOfUnmentioned(kind: Kind, index: number, name: string): void {
-  const known = warned.get(kind) ?? new Set()
+  const known = warned.getOrInsertComputed(kind, () => new Set())
   if (known.has(`${index} ${name}`)) return
-  warned.set(kind, known.add(`${index} ${name}`))
+  known.add(`${index} ${name}`)
   areaLog('store').warn(
     `${kind.name}#${name} gets arguments that may be older than migrations[${index}], which does not mention it: ` +
       `write that as { state, args: { ${name}: (...old) => newArguments } }, and return the old ones if they still fit`,

@@ -45,8 +45,7 @@ export class Limits {
     const { scope, drain } = this.#runtime
     if (scope.cancelled || drain.hasBegun) return undefined
     const id = idOf(work)
-    const limiter = this.#limiters.get(id) ?? new Limiter(() => this.#divisionOf(work).own)
-    this.#limiters.set(id, limiter)
+    const limiter = this.#limiters.getOrInsertComputed(id, () => new Limiter(() => this.#divisionOf(work).own))
     return await limiter.acquire(work.timer.path, work.timer.due)
   }
 

@@ -3,7 +3,6 @@ import * as v from '../../node/input/shapes.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Member } from '../../patterns/service/member.ts'
-import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { ENTITY_TIMERS, type TimerNews, type TimerNotice } from '../kind/builtins.ts'
 import { ENTITY_POLL_MS } from '../kind/protocol.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
@@ -73,21 +72,20 @@ export class TimerOutbox extends Outbox {
   }
 
   announcePoll(): void {
-    if (this.refusedAt !== undefined) return
     this.#hasPolled = true
     this.#probeAndFlush()
   }
 
   protected async sendNext(): Promise<void> {
     const hasStore = await this.request(ENTITY_TIMERS, this.#take())
-    if (hasStore === false) this.refusedAt = wallTime()
+    if (hasStore === false) this.#hasMissed = true
   }
 
-  protected discard(error: unknown): void {
+  protected discard(): void {
     this.#prompt.clear()
     this.#bulk.length = 0
     this.#hasMissed = true
-    if (!refusesFunction(error) && !this.runtime.scope.cancelled) this.#replicas.probe(this.replica)
+    if (!this.runtime.scope.cancelled) this.#replicas.probe(this.replica)
   }
 
   #probeAndFlush(): void {

@@ -1,11 +1,9 @@
-import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { choose } from '../../patterns/service/balancer.ts'
 import type { Member } from '../../patterns/service/member.ts'
-import { ENTITY_CALL_MS, ENTITY_POLL_MS } from '../kind/protocol.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { splitPath } from '../store/format.ts'
-import { readTimer, type TimerClaim } from '../store/timer-status.ts'
+import type { TimerClaim } from '../store/timer-status.ts'
 import { TimerOutbox } from './notices.ts'
 import type { FoundTimer } from './work.ts'
 
@@ -16,8 +14,6 @@ export const POLLER_KEY = ''
  * @limit Internal
  */
 const POLLER_SILENCE_MS = 2_500
-/** A replica that takes no notices loses a timer that has stayed due this long. */
-const TAKE_OVER_MS = 2 * ENTITY_CALL_MS
 
 /** Where a timer runs. `passed` has the peer ids of the replicas that were passed over, and `nowhere` means that all were. */
 type Route =
@@ -77,13 +73,6 @@ export class Owners {
     return this.#isSelf(choose(this.#candidates(kind), key))
   }
 
-  /** Whether a timer's owner takes no notices, as a replica of release 0.3.0. */
-  hasOldOwner({ path }: FoundTimer): boolean {
-    const { kind, key } = splitPath(path)
-    const owner = choose(this.#candidates(kind), key)
-    return owner !== undefined && this.#outboxes.get(owner)?.refusedAt !== undefined
-  }
-
   /**
    * Finds the replica that should run a timer, and sends it a notice unless it is this one.
    *
@@ -95,16 +84,7 @@ export class Owners {
     const owner = choose(able, key)
     if (owner === undefined) return { type: 'nowhere' }
     if (this.#isSelf(owner)) return this.isActive(kind) ? { type: 'here', passed } : { type: 'elsewhere' }
-    const outbox = this.#outboxOf(kind, owner)
-    if (outbox.refusedAt === undefined) {
-      outbox.tell(timer, this.#withUnfitOwner(kind, key, passed))
-      return { type: 'elsewhere' }
-    }
-    // A replica that takes no notices polls for its own keys, and hands nothing over.
-    const lateMs = wallTime() - Math.max(timer.due, outbox.refusedAt)
-    if (passed.length > 0 || readTimer(timer).type === 'lacksCode' || lateMs > TAKE_OVER_MS)
-      return this.routeAndNotify(timer, [...passed, owner.record.peerId])
-    if (lateMs > 2 * ENTITY_POLL_MS) this.#directory.replicasOf(kind).probe(owner)
+    this.#outboxOf(kind, owner).tell(timer, this.#withUnfitOwner(kind, key, passed))
     return { type: 'elsewhere' }
   }
 
@@ -149,9 +129,7 @@ export class Owners {
   }
 
   #outboxOf(kind: string, replica: Member): TimerOutbox {
-    const outbox =
-      this.#outboxes.get(replica) ?? new TimerOutbox(this.#runtime, kind, this.#directory.replicasOf(kind), replica)
-    this.#outboxes.set(replica, outbox)
-    return outbox
+    const open = (): TimerOutbox => new TimerOutbox(this.#runtime, kind, this.#directory.replicasOf(kind), replica)
+    return this.#outboxes.getOrInsertComputed(replica, open)
   }
 }

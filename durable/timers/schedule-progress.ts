@@ -12,7 +12,7 @@ export interface Progress {
   readonly last: number
   /** The next time by that rule. */
   readonly next: number
-  /** The last send, and the time that it is for. Releases before 0.5.0 record none. */
+  /** The last send, and the time that it is for. Absent until one is recorded. */
   readonly run?: { readonly path: string; readonly name: string; readonly time: number } | undefined
   /** The times in a row at which the last run was unfinished. */
   readonly overlaps?: number | undefined

@@ -14,7 +14,7 @@ import { toBytes } from '../store/format.ts'
 import { RetryLog, storeTask } from '../store/retry-log.ts'
 import type { StoreClock } from '../store/store-clock.ts'
 import type { Store, StoredTimer, StoreWrite } from '../store/store.ts'
-import { readTimer, willFire } from '../store/timer-status.ts'
+import { willFire } from '../store/timer-status.ts'
 import { Loads } from '../transaction/batches.ts'
 import type { Calls } from '../transaction/calls.ts'
 import type { KindCounts } from '../transaction/kind-counts.ts'
@@ -213,9 +213,7 @@ export class Timers {
   }
 
   #schedule(work: Work): void {
-    // An owner of release 0.3.0 that lacks the code postpones the timer whenever it is due. This replica must be first.
-    const runsEarly = readTimer(work.timer).type === 'lacksCode' && this.owners.hasOldOwner(work.timer)
-    if (work.timer.due > (runsEarly ? wallTime() + 1.5 * ENTITY_POLL_MS : wallTime())) this.#upcoming.add(work)
+    if (work.timer.due > wallTime()) this.#upcoming.add(work)
     else this.#enqueue(work)
   }
 
@@ -235,9 +233,7 @@ export class Timers {
   #permitsOf({ kind, functionName }: Work): Semaphore {
     const id = `${kind}#${functionName}`
     // The queues bound the keys that wait.
-    const permits = this.#permits.get(id) ?? new Semaphore(MAX_FIRING_KEYS, Infinity, Error)
-    this.#permits.set(id, permits)
-    return permits
+    return this.#permits.getOrInsertComputed(id, () => new Semaphore(MAX_FIRING_KEYS, Infinity, Error))
   }
 }
 

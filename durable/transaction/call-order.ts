@@ -15,8 +15,7 @@ const tokensOfRows = new WeakMap<Row, Set<string>>()
 
 /** Records the token of a call that has succeeded, and whose write is queued. */
 export function recordToken(row: Row, { token, after }: Order): void {
-  const tokens = tokensOfRows.get(row) ?? new Set()
-  tokensOfRows.set(row, tokens)
+  const tokens = tokensOfRows.getOrInsertComputed(row, () => new Set())
   if (after !== undefined) tokens.delete(after)
   addNewest(tokens, token, REMEMBERED_TOKENS)
 }

@@ -257,11 +257,7 @@ export class Calls {
   }
 
   #activate(path: string): Activation {
-    let activation = this.active.get(path)
-    if (activation === undefined) {
-      activation = new Activation(path, this.cache.take(path))
-      this.active.set(path, activation)
-    }
+    const activation = this.active.getOrInsertComputed(path, () => new Activation(path, this.cache.take(path)))
     activation.refCount += 1
     return activation
   }

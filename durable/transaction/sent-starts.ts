@@ -26,8 +26,7 @@ export class SentStarts {
   constructor(replica: object, path: string, row: Row) {
     this.#path = path
     this.#row = row
-    this.#committed = committedStarts.get(replica) ?? new Map<string, LastStarts>()
-    committedStarts.set(replica, this.#committed)
+    this.#committed = committedStarts.getOrInsertComputed(replica, () => new Map<string, LastStarts>())
     this.#last = new Map(pendingStarts.get(row) ?? this.#committed.get(path))
   }
 

@@ -68,12 +68,16 @@ describe('a call', () => {
   test('fails with NO_MEMBER if nobody serves its kind, and with its signal’s reason', async () => {
     const { mesh } = await meshOf('memory:', 0)
     await mesh.act(async () => {
-      // oxlint-disable-next-line greenroom/scaled-timeouts -- this deprecated option of a call must expire
-      const error = await failureOf(boxes.get('a').with({ timeout: 20 }).run(read))
+      const error = await failureOf(boxes.get('a').with({ timeoutMs: 20 }).run(read))
       expect(error).toMatchObject({ code: 'NO_MEMBER', message: expect.stringContaining('modules') })
       const signal = AbortSignal.timeout(10)
       expect(await failureOf(boxes.get('a').with({ signal }).watch().next())).toBe(signal.reason)
     })
+  })
+
+  test('is refused with an unknown option', () => {
+    const options = Object.fromEntries([['timeout', 20]])
+    expect(() => boxes.get('a').with(options)).toThrow(/'timeout'/)
   })
 
   test('that is cancelled while it waits for its key never runs', async () => {

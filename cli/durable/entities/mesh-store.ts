@@ -8,7 +8,7 @@ import { readVitals } from '../../../observe.ts'
 import { readEnv } from '../../../node/input/environment.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { askAll, askWithin, reasonOf } from '../../../nursery/inspect/ask-all.ts'
-import { defaultStore, showStore } from '../../../durable/store/store-url.ts'
+import { defaultStore } from '../../../durable/store/store-url.ts'
 import { StoreFailed } from '../../../durable/store/store.ts'
 import { entityReplicas } from '../store-faults.ts'
 import { storeReport } from '../store-report.ts'
@@ -81,8 +81,7 @@ async function askReplicas(mesh: string): Promise<MeshStore[]> {
   for (const { actor, value: location } of answers) {
     if (location === undefined || stores.has(location)) continue
     const host = showName(actors.find(({ id }) => id === actor.root) ?? actor)
-    // Release 0.3.0 left the password in some misspelt URLs.
-    stores.set(location, { location: isPostgres(location) ? showStore(location) : location, host })
+    stores.set(location, { location, host })
   }
   return [...stores.values()]
 }

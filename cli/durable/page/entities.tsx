@@ -115,7 +115,7 @@ function Entities(): VNode {
 /** Changes when any timer has ended an attempt. */
 function timerActivity(): string {
   const all = entityKinds.value.flatMap(({ replicas }) => figuresOf(replicas))
-  return all.map(({ timersFired, timersFailed = 0 }) => timersFired + timersFailed).join()
+  return all.map(({ timersFired, timersFailed }) => timersFired + timersFailed).join()
 }
 
 function fieldsOf({ replicas }: Kind): string[] {
@@ -135,7 +135,7 @@ function KindCard({ name, replicas }: Kind): VNode {
   const failed = sum(({ rates }) => rates?.failed)
   const failing = sum(({ failingTimers }) => failingTimers)
   const parked = sum(({ parkedTimers }) => parkedTimers)
-  const delays = all.flatMap(({ timerDelayMs }) => timerDelayMs ?? [])
+  const delays = all.map(({ timerDelayMs }) => timerDelayMs)
   const delayMs = delays.length === 0 ? undefined : Math.max(...delays)
   // One store can have several addresses, so only the ids in the groups tell whether replicas disagree.
   const storeIds = new Set(replicas.flatMap(({ actor }) => actor.groups.filter(isStoreGroup)))
@@ -252,7 +252,7 @@ function hottest(all: readonly EntityRow[]): HotKey[] {
 
 /** During a deploy, replicas may differ. Each version of a schedule is then listed. */
 function Schedules({ all }: { all: readonly EntityRow[] }): VNode | null {
-  const reported = all.flatMap(({ schedules = [] }) => schedules)
+  const reported = all.flatMap(({ schedules }) => schedules)
   const distinct = new Map(reported.map((one) => [JSON.stringify([one.name, one.cron, one.timeZone, one.key]), one]))
   if (distinct.size === 0) return null
   return (
@@ -273,14 +273,14 @@ function Schedules({ all }: { all: readonly EntityRow[] }): VNode | null {
   )
 }
 
-function hasFailures({ failingTimers, parkedTimers = 0 }: EntityRow): boolean {
+function hasFailures({ failingTimers, parkedTimers }: EntityRow): boolean {
   return failingTimers + parkedTimers > 0
 }
 
 /** A kind's parked and failing work. @param props `shares` are the figures of its replicas */
 function Failures({ kind, shares }: { kind: string; shares: readonly EntityRow[] }): VNode | null {
   if (!shares.some(hasFailures)) return null
-  const parked = shares.reduce((sum, { parkedTimers = 0 }) => sum + parkedTimers, 0)
+  const parked = shares.reduce((sum, { parkedTimers }) => sum + parkedTimers, 0)
   const failing = shares.reduce((sum, { failingTimers }) => sum + failingTimers, 0)
   const reported = shares.flatMap(({ failures }) => failures).map(rowOf)
   const revision = JSON.stringify([parked, failing, shares.map(({ timersFailed }) => timersFailed)])

@@ -40,7 +40,7 @@ class Data {
     } else if (entry.type === 'timer') {
       const { name, id, due, attempts, error } = entry
       const timer = { path, name, id, due, attempts, error, body: new Uint8Array(entry.body) }
-      this.timers.set(path, (this.timers.get(path) ?? new Map<string, StoredTimer>()).set(name, timer))
+      this.timers.getOrInsertComputed(path, () => new Map()).set(name, timer)
     } else if (!this.receipts.has(keyOf(path, entry.id))) {
       const { id, expires } = entry
       this.receipts.set(keyOf(path, id), { path, id, expires, result: new Uint8Array(entry.result) })
@@ -99,8 +99,7 @@ const stores = new Map<string, Data>()
 export function openMemory(name: string, create: boolean = true): BulkStore {
   if (!create && !stores.has(name))
     throw new StoreFailed('the store memory: exists only inside its program: use sqlite:PATH or postgres://')
-  let shared: Data | undefined = stores.get(name) ?? new Data()
-  stores.set(name, shared)
+  let shared: Data | undefined = stores.getOrInsertComputed(name, () => new Data())
   shared.handles++
   const data = (): Data => {
     if (shared === undefined) throw new StoreFailed('the store memory: is closed')

@@ -1,6 +1,6 @@
 // The fields in the thread of the SQLite store. Like database.ts, it imports only types from the library.
 //
-// Older releases fail on a new column of `entities`, so the fields have a table of their own. Triggers keep it in step
+// Inserts into `entities` name no columns, and would fail on a new one. So the fields have a table of their own. Triggers keep it in step
 // with every writer. The rows that a kind had before are added by a sweep, which also fills new indexes.
 import type { StoredFields } from '../store-queries.ts'
 import type { StoredRow } from '../store.ts'

@@ -192,8 +192,10 @@ describe('the screen', () => {
       [5_000, 20],
     ] as const) {
       const counts = { active: 1, succeeded: 4 * n, failed: n, repeated: 2 * n, timersFired: 3 * n, failingTimers: 1 }
-      const failures = [{ key, name: undefined, attempts: 3, error: 'no\npaper' }]
-      const entities = [{ kind: 'till', store: 'memory:', ...counts, failures, hotKeys: [{ key, callsPerSecond: 12 }] }]
+      const failures = [{ key, name: undefined, attempts: 3, isParked: false, error: 'no\npaper' }]
+      const quiet = { timersFailed: 0, timersRefused: 0, runningTimers: 0, waitingTimers: 0, parkedTimers: 0 }
+      const till = { kind: 'till', stateVersion: 0, store: 'memory:', timerDelayMs: 0, heldKeys: [], schedules: [] }
+      const entities = [{ ...till, ...quiet, ...counts, failures, hotKeys: [{ key, callsPerSecond: 12 }] }]
       const idle = { members: 1, avoided: 0, running: 0, queued: 0, succeeded: 0, failed: 0, retried: 0 }
       const patterns = [{ kind: 'service', name: 'entity:till', ...idle }] as const
       model.takeVitals('id-globe', { ...vitals(uptimeMs, 40), entities, patterns }, NOW)

@@ -5,30 +5,29 @@ import { wholeKind } from '../../../durable/fields/stale-rows.ts'
 import type { BulkStore } from '../../../durable/store/format.ts'
 import { groupMembers, run } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
-import { deadline } from '../../support/headroom.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
+import { lastReleaseFixture } from '../../support/last-release.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
 import { type Program, startProgram } from '../../support/program.ts'
-import { releasedFixture } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { newFile } from '../store/support.ts'
 import { contentOf } from './erase-laws.ts'
 import { bookings, type Code, MESH, setStatus } from './fixtures/hotel.ts'
 import { storeAt, untilRepaired } from './query-laws.ts'
-import { importStates, manyStates, noise, range } from './support.ts'
+import { importStates, manyStates, range } from './support.ts'
 
 useRuntimeDir()
 
 const FIXTURE = new URL('fixtures/hotel.ts', import.meta.url)
 const STEP_MS = 30_000
 
-type Start = (name: string, code: Code, release?: '0.4.0' | '0.5.0') => Promise<Program>
+type Start = (name: string, code: Code, release?: 'last release') => Promise<Program>
 
 /** Runs a test as a caller, and then kills the replicas that it has started. */
 async function inMesh(url: string, body: (start: Start) => Promise<void>): Promise<void> {
   const replicas: Program[] = []
   const start: Start = async (name, code, release) => {
-    const file = release === undefined ? FIXTURE : await releasedFixture(FIXTURE, release)
+    const file = release === undefined ? FIXTURE : await lastReleaseFixture(FIXTURE)
     replicas.push(await startProgram(file, { args: [name, url, code], fromModules: release !== undefined }))
     await eventually(`${name} serves`, () => groupMembers('entity:booking').some((one) => one.name === name), STEP_MS)
     return replicas.at(-1)!
@@ -74,62 +73,15 @@ describe.skipIf(whyNoPostgres() !== undefined).each(['SQLite', 'PostgreSQL'])(
     afterAll(async () => await server[Symbol.asyncDispose]())
     const newStore = storeAt(async () => (type === 'SQLite' ? `sqlite:${newFile()}` : await server.newDatabase()))
 
-    test('of release 0.4.0 keep working, are named for an upgrade, and hide no write from a query', async () => {
-      const url = type === 'SQLite' ? `sqlite:${newFile()}` : await server.newDatabase()
+    test('of the last release and of this build hide no write from a query, also after a rollback', async () => {
+      const { url } = await newStore()
       await inMesh(url, async (start) => {
-        await start('old', 'old', '0.4.0')
-        await bookings.get('key 0').with({ id: 'form-1' }).run(setStatus, 'before')
-        const tooOld = { code: 'NOT_EXPOSED', message: expect.stringMatching(/^old .*upgrade/) }
-        await expect(bookings.count({ where: { status: 'before' } })).rejects.toMatchObject(tooOld)
-        await expect(bookings.erase({ all: true })).rejects.toMatchObject(tooOld)
-
+        await start('old', 'second', 'last release')
         const upgraded = await start('new', 'second')
-        expect(await bookings.count({ where: { status: 'before' } })).toBe(1)
-        for (const label of ['one', 'two']) expect(await writeAndCount(label)).toEqual(['new', 'old'])
-        expect(await bookings.erase({ prefix: 'key ' })).toMatchObject({ entities: 40 })
-
-        await kill(upgraded)
-        await expect(bookings.get('key 0').with({ id: 'form-1' }).run(setStatus, 'again')).rejects.toMatchObject({
-          code: 'REMOTE_ACTOR_ERROR',
-        })
-        expect(await Array.fromAsync(bookings.list())).toEqual([])
-        expect(await bookings.get('key 1').run(setStatus, 'after')).toBe('old')
-      })
-    })
-
-    test('of release 0.5.0 keep their indexes until they have gone, and come back after a rollback', async () => {
-      const { url, store } = await newStore()
-      const untilIndexes = async (expected: { old: number; current: number }): Promise<void> => {
-        const sql = `select count(*) filter (where name !~ '_2$')::integer "old", count(*) filter (where name ~ '_2$')::integer "current"
-          from pg_index, text(indexrelid::regclass) name where indisvalid and name ~ 'booking|all_kinds'`
-        if (type === 'SQLite') return
-        await expect.poll(() => server.sql(sql, url), { timeout: deadline(STEP_MS) }).toEqual([expected])
-      }
-      await inMesh(url, async (start) => {
-        const old = await start('old', 'second', '0.5.0')
-        await untilIndexes({ old: 2, current: 0 })
-        const upgraded = await start('new', 'second')
-        await untilIndexes({ old: 2, current: 2 })
         expect(await writeAndCount('both')).toEqual(['new', 'old'])
-
-        // Only the new replica takes such a text, although the old index is still there.
-        const long = noise(2_000)
-        const writes = await Promise.allSettled(range(40).map((at) => bookings.get(`key ${at}`).run(setStatus, long)))
-        const stored = writes.filter(({ status }) => status === 'fulfilled').length
-        expect(stored).toBeGreaterThan(0)
-        expect(await bookings.count({ where: { status: long } })).toBe(stored)
-        await untilIndexes({ old: 2, current: 2 })
-
-        await kill(old)
-        await untilIndexes({ old: 0, current: 2 })
-        await untilRepaired(store)
-        expect(await bookings.count({ where: { status: long } })).toBe(stored)
-
-        await writeAndCount('short')
-        await start('back', 'second', '0.5.0')
         await kill(upgraded)
-        expect(await writeAndCount('back')).toEqual(['back'])
-        await untilIndexes({ old: 2, current: 2 })
+        expect(await writeAndCount('back')).toEqual(['old'])
+        expect(await bookings.erase({ prefix: 'key ' })).toMatchObject({ entities: 40 })
       })
     })
 
@@ -190,14 +142,3 @@ describe.skipIf(whyNoPostgres() !== undefined).each(['SQLite', 'PostgreSQL'])(
     })
   },
 )
-
-test("a replica of 0.5.0 refuses 'not' and is named, and a newer one answers", { timeout: INSTALL_MS }, async () => {
-  await inMesh(`sqlite:${newFile()}`, async (start) => {
-    const where = { status: { not: 'paid' } }
-    await start('veteran', 'first', '0.5.0')
-    for (const status of ['paid', 'held']) await bookings.get(status).run(setStatus, status)
-    await expect(bookings.count({ where })).rejects.toThrow(/veteran.*upgrade/)
-    await start('newcomer', 'first')
-    for (const _ of range(10)) expect(await bookings.count({ where })).toBe(1)
-  })
-})

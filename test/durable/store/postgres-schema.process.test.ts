@@ -69,7 +69,9 @@ describe.skipIf(reason !== undefined)(`a store in PostgreSQL${reason === undefin
     const url = await releasedStore()
     await (await opened(url)).commit([write('other/kept')])
     expect(await (await opened(`${url}?schema=production`)).list('other/')).toHaveLength(1)
-    expect((await visit('production', `${url}?schema=production`)).warnings).toContain('as release 0.3.0 did')
+    expect((await visit('production', `${url}?schema=production`)).warnings).toContain(
+      'the one in the schema greenroom is used',
+    )
     await expect(visit('staging', `${url}?schema=staging`)).rejects.toThrow('migrate --create')
     await greenroom('entities', 'migrate', '--create', '--store', `${url}?schema=staging`)
     expect(await visit('staging', `${url}?schema=staging`)).toEqual({ count: 1, warnings: '' })

@@ -84,6 +84,8 @@ export function readingOf(name: string, calls: Readonly<Record<string, number>>)
       {
         kind: 'cart',
         store: 'memory:',
+        stateVersion: 0,
+        heldKeys: [],
         active: 3,
         succeeded: 70,
         failed: 4,
@@ -96,8 +98,19 @@ export function readingOf(name: string, calls: Readonly<Record<string, number>>)
         runningTimers: 3,
         waitingTimers: 8,
         timerDelayMs: 1_500,
-        schedules: [{ name: 'report', cron: '0 3 * * *', timeZone: 'UTC', key: 'all', next: 97_200_000, skipped: 4 }],
-        failures: [{ key: 'ada', name: 'expire', attempts: 2, error: 'no till' }],
+        schedules: [
+          {
+            name: 'report',
+            cron: '0 3 * * *',
+            timeZone: 'UTC',
+            key: 'all',
+            next: 97_200_000,
+            overlap: 'skip',
+            skipped: 4,
+            overlaps: 0,
+          },
+        ],
+        failures: [{ key: 'ada', name: 'expire', attempts: 2, isParked: false, error: 'no till' }],
         runs: {
           running: 1,
           done: 2,

@@ -1,17 +1,19 @@
-// Release 0.3.0 fires timers from the same store, but knows no notices, claims, retries or schedules.
+// A replica of the last release shares timers, sends and watches with one of this build.
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { groupMembers, run } from '../../index.ts'
+import { groupMembers, run, waitForActor } from '../../index.ts'
 import { openStore } from '../../durable/store/open-store.ts'
 import type { TimerEntry } from '../../durable/store/store.ts'
-import { DUE_BOUNDS, isParked, readTimer } from '../../durable/store/timer-status.ts'
+import { DUE_BOUNDS, isParked } from '../../durable/store/timer-status.ts'
+import { readVitals } from '../../observe.ts'
+import { readEntities } from '../../telemetry/read-entities.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
+import { lastReleaseFixture } from '../support/last-release.ts'
 import { type Program, startProgram } from '../support/program.ts'
-import { releasedFixture } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
-import { type Extra, jobs, MESH, type Notes, plan, sendNotes, TICKS, where } from './fixtures/mixed-jobs.ts'
+import { type Extra, jobs, MESH, type Notes, plan, sendNotes, where } from './fixtures/mixed-jobs.ts'
 
 const folder = useRuntimeDir()
 expectNothingLeft()
@@ -26,7 +28,7 @@ const storeUrl = (): string => `sqlite:${join(folder.path, 'jobs.db')}`
 
 /** Runs a test as a caller of this build, and then stops the members that it has started. */
 async function inMesh(body: (start: Start) => Promise<void>): Promise<void> {
-  const files = { old: await releasedFixture(FIXTURE, '0.3.0'), new: FIXTURE }
+  const files = { old: await lastReleaseFixture(FIXTURE), new: FIXTURE }
   const members: Program[] = []
   const start: Start = async (age, ...extras) => {
     const member = await startProgram(files[age], { args: [age, storeUrl(), ...extras], fromModules: age === 'old' })
@@ -65,7 +67,7 @@ async function finalNotes(key: string): Promise<Notes> {
   return await jobs.get(key).read()
 }
 
-describe('beside a member of release 0.3.0', { timeout: INSTALL_MS }, () => {
+describe('beside a member of the last release', { timeout: INSTALL_MS }, () => {
   test('sends arrive once in both directions', async () => {
     await inMesh(async (start) => {
       await start('old')
@@ -77,7 +79,7 @@ describe('beside a member of release 0.3.0', { timeout: INSTALL_MS }, () => {
     })
   })
 
-  test('a watch at the old member shows the timers that the new one runs, although it takes no notices', async () => {
+  test('a watch at the old member shows the timers that the new one runs', async () => {
     await inMesh(async (start) => {
       await start('old')
       await start('new')
@@ -107,67 +109,11 @@ describe('beside a member of release 0.3.0', { timeout: INSTALL_MS }, () => {
     },
   )
 
-  test('the attempts of a timer end, although the old member overwrites their record', async () => {
+  test("the old member's figures are read", async () => {
     await inMesh(async (start) => {
       await start('old')
-      const member = await start('new')
-      await jobs.get(await keyAt('old')).run(plan, 'addedFailing')
-      await member.waitForLine('is parked')
-      expect(member.stdout).toEqual(['attempt 1', 'attempt 2'])
-    })
-  })
-
-  test('parked work stays parked, while the old member fires other work of its key', async () => {
-    await inMesh(async (start) => {
-      const member = await start('new')
-      await jobs.get('a').run(plan, 'failIfNew')
-      await member.waitForLine('is parked')
-      const parked = await storedTimers()
-      expect(parked).toMatchObject([{ attempts: 1, due: DUE_BOUNDS.lastParked }])
-      await start('old')
-      await stop(member)
-      await jobs.get('b').run(sendNotes, 'a', ['later'])
-      expect(await finalNotes('a')).toEqual([['later', 'old']])
-      expect(await storedTimers()).toEqual(parked)
-    })
-  })
-
-  test('a schedule runs once for each time, whichever member owns its key', async () => {
-    await inMesh(async (start) => {
-      await start('old')
-      const began = Date.now()
-      await start('new', 'schedule')
-      for (const key of TICKS) {
-        const job = jobs.get(key)
-        const owner = await job.run(where)
-        const runs = async (): Promise<number> => (await job.read()).filter(([, member]) => member === owner).length
-        await eventually(`${owner} has run ${key} three times`, async () => (await runs()) >= 3, STEP_MS)
-        const notes = await job.read()
-        expect(new Map(notes).size).toBe(notes.length)
-        expect(notes.length).toBeLessThanOrEqual(Math.ceil((Date.now() - began) / 1_000))
-      }
-    })
-  })
-
-  test('read() works when only old members serve', async () => {
-    await inMesh(async (start) => {
-      await start('old')
-      expect(await jobs.get('a').read()).toEqual([])
-      await jobs.get('b').run(sendNotes, 'a', ['hello'])
-      expect(await finalNotes('a')).toEqual([['hello', 'old']])
-    })
-  })
-
-  test('the old member runs a timer whose claim a killed member has left, with the same callId', async () => {
-    await inMesh(async (start) => {
-      const member = await start('new')
-      await start('old')
-      const key = await keyAt('new')
-      await jobs.get(key).run(plan, 'hangIfNew')
-      const began = await member.waitForLine('began')
-      expect((await storedTimers()).map(readTimer)).toMatchObject([{ type: 'running' }])
-      member.kill()
-      expect(await finalNotes(key)).toEqual([[began, 'old']])
+      const [stats] = readEntities(await readVitals(await waitForActor('old')))
+      expect(stats).toMatchObject({ kind: 'job', parkedTimers: 0, schedules: [{ name: 'yearly', overlaps: 0 }] })
     })
   })
 })
