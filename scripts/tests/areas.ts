@@ -11,7 +11,7 @@ export interface Area {
 
 export const AREAS: Readonly<Record<string, Area>> = {
   entities: {
-    tests: ['/durable/', 'entit', 'package/released-work', 'package/tutorial'],
+    tests: ['/durable/', 'entit', 'package/released-work', 'package/tutorial', 'test/stored/'],
     sources: ['durable/', 'cli/durable/', 'store.ts', 'testing/store-contract/'],
     words: /\bentit(y|ies)|Entit(y|ies)|[wW]orkflow|--store\b|GREENROOM_STORE|\bstore: |('|greenroom )runs\b/,
   },

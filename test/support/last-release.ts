@@ -25,15 +25,20 @@ const UNUSED_TOOLS = [
 
 /** The folder of the release's sources and dependencies. Import its `index.ts`, or run its `cli/index.ts`. */
 export async function lastReleaseBuild(): Promise<string> {
-  const build = await cachedFolder(LAST_RELEASE.commit, async (folder) => {
+  const build = await sourcesOf(LAST_RELEASE.commit)
+  await prepareBundle(build)
+  return build
+}
+
+/** The folder of a commit's sources, with the dependencies of its lockfile. */
+export async function sourcesOf(commit: string): Promise<string> {
+  return await cachedFolder(commit, async (folder) => {
     const archive = join(folder, 'sources.tar')
-    await execute('git', ['archive', '--output', archive, LAST_RELEASE.commit], checkout)
+    await execute('git', ['archive', '--output', archive, commit], checkout)
     await execute('tar', ['-xf', archive], folder)
     await rm(archive)
     await installWithoutTools(folder)
   })
-  await prepareBundle(build)
-  return build
 }
 
 /**

@@ -1,0 +1,28 @@
+CREATE TABLE meta (format integer not null, id text not null, purged integer not null) strict;
+CREATE TABLE entities (path text primary key, rev integer not null, version integer not null, state blob not null) strict;
+CREATE TABLE receipts (id text, path text, expires integer not null, result blob not null, primary key (id, path)) strict;
+CREATE TABLE timers (path text, name text, id text not null, due integer not null, attempts integer not null,
+    error text not null, body blob not null, primary key (path, name)) strict;
+insert into meta values (1, '0e0a586a-a278-4a58-807d-829a67dfdb74', 0);
+insert into entities values ('account/ada', 1051276122898076, 0, X'D4724093A563656E7473A56E6F746573A472696368059081D6FF3B9ACA0094D84200000000000000400000000000000000CB8000000000000000C703740100FFA6C3A9F09F9880');
+insert into entities values ('account/bob', 2231434912455181, 0, X'D4724092A563656E7473A56E6F7465730090');
+insert into entities values ('account/eve', 2105238776001054, 0, X'D4724093A563656E7473A56E6F746573A472696368079081D6FF3B9ACA0094D84200000000000000400000000000000000CB8000000000000000C703740100FFA6C3A9F09F9880');
+insert into entities values ('paper/007é', 1714711286782018, 1, X'91A67369676E6564');
+insert into entities values ('crate/a', 635376940746135, 0, X'D4724094A463697479A56B696C6F73A6697350616964A56475654174A44F736C6FCB4004000000000000C2D6FF3B9ACA00');
+insert into entities values ('crate/b', 1868522757446857, 0, X'D4724094A463697479A56B696C6F73A6697350616964A56475654174A44F736C6F0AC3C0');
+insert into entities values ('crate/c', 2308872403206057, 0, X'D4724094A463697479A56B696C6F73A6697350616964A56475654174A54BC3B66C6E07C2D6FF77359400');
+insert into receipts values ('cz2DfZ2mhB4PZy4Ta0000000.0#deposit', 'account/ada', 4007012316645, X'');
+insert into receipts values ('iorder-1#deposit', 'account/ada', 4007098686645, X'05');
+insert into receipts values ('cz2DfZ2mhB4PZy4Ta0000001.0#plan', 'account/ada', 4007012316760, X'D40000');
+insert into receipts values ('cz2DfZ2mhB4PZy4Ta0000006.0#deposit', 'account/eve', 4007012316794, X'');
+insert into receipts values ('iIEsTCCY_PaK7uhB9zKdZxX1wwzi-1#deposit', 'account/eve', 4007098686782, X'07');
+insert into receipts values ('cz2DfZ2mhB4PZy4Ta0000007.0#sign', 'paper/007é', 4007012316805, X'D40000');
+insert into receipts values ('cz2DfZ2mhB4PZy4Ta0000008.0#update', 'crate/a', 4007012316808, X'D40000');
+insert into receipts values ('cz2DfZ2mhB4PZy4Ta0000009.0#update', 'crate/b', 4007012316812, X'D40000');
+insert into receipts values ('cz2DfZ2mhB4PZy4Ta000000a.0#update', 'crate/c', 4007012316825, X'D40000');
+insert into timers values ('account/bob', 'send:z2DfZ2mhB4PZy4Ta0000004', 'z2DfZ2mhB4PZy4Ta0000004', 1799492293834, 3, 'Error: declined', X'92A46E6F746591AC6661696C696E672073656E64');
+insert into timers values ('account/ada', 'timer:distant', 'z2DfZ2mhB4PZy4Ta0000002', 4007012286778, 0, '', X'92A46E6F746591AD64697374616E742074696D6572');
+insert into timers values ('account/ada', 'timer:failing', 'z2DfZ2mhB4PZy4Ta0000003', 1799492293801, 3, 'Error: declined', X'92A46E6F746591AD6661696C696E672074696D6572');
+CREATE INDEX receipts_expires on receipts (expires);
+CREATE INDEX timers_due on timers (due, id);
+CREATE INDEX timers_failing on timers (due) where attempts > 0;
