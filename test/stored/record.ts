@@ -8,10 +8,12 @@ import { existsSync, globSync, mkdirSync, symlinkSync, writeFileSync } from 'nod
 import { basename, dirname, join } from 'node:path'
 import { fixtureSource } from '../support/fixture-source.ts'
 import { sourcesOf } from '../support/last-release.ts'
+import { recordHosts } from './recorder/record-hosts.ts'
 import { recordStores } from './recorder/record-stores.ts'
+import { recordWaves } from './recorder/record-waves.ts'
 import { APP, BUILD, COMMAND, HOME } from './recorder/stage.ts'
 
-const PARTS = { stores: recordStores }
+const PARTS = { stores: recordStores, waves: recordWaves, hosts: recordHosts }
 
 const [release = '', commit = '', ...named] = process.argv.slice(2)
 if (commit === '') throw new Error('usage: node test/stored/record.ts VERSION COMMIT [PART...]')
@@ -48,10 +50,11 @@ function coverFile(file: string, text: string): void {
 }
 
 function installPrograms(): void {
-  for (const file of globSync('{fixtures,recorder}/*.ts', { cwd: import.meta.dirname })) {
+  const patterns = ['{fixtures,recorder}/*.ts', '../durable/workflow/fixtures/programs.ts']
+  for (const file of globSync(patterns, { cwd: import.meta.dirname })) {
     mkdirSync(join(APP, dirname(file)), { recursive: true })
     writeFileSync(join(APP, file), fixtureSource(new URL(file, import.meta.url), `file://${BUILD}/index.ts`))
   }
-  writeFileSync(join(APP, 'package.json'), '{ "type": "module" }')
+  writeFileSync('/srv/package.json', '{ "type": "module" }')
   symlinkSync(join(BUILD, 'node_modules'), join(APP, 'node_modules'))
 }

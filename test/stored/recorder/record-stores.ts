@@ -41,7 +41,7 @@ async function recordPostgres(release: string, folder: string): Promise<Record<s
 
 /** Returns the idempotency keys of the steps that have begun and not ended. */
 function leaveWork(release: string, store: string, signal: 'SIGKILL' | 'SIGTERM'): Record<string, string> {
-  const events = JSON.parse(runNode(['recorder/leave-work.ts', store, signal], signal)) as StepEvent[]
+  const events = JSON.parse(runNode(['recorder/leave-work.ts', store, signal], { signal })) as StepEvent[]
   if (isSince(release, '0.6.0')) runNode(['recorder/leave-runs.ts', store])
   const ended = new Set(events.filter(({ type }) => type === 'end').map(({ id }) => id))
   return Object.fromEntries(

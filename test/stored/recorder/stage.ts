@@ -7,9 +7,20 @@ export const COMMAND = `${BUILD}/cli/index.ts`
 export const APP = '/srv/app'
 export const HOME = '/srv/ada'
 
-/** Runs a file, which must succeed or end by `signal`. Returns its stdout. */
-export function runNode(args: readonly string[], signal?: 'SIGKILL' | 'SIGTERM'): string {
-  const ended = spawnSync(process.execPath, args, { cwd: APP, encoding: 'utf8', maxBuffer: Infinity })
+interface RunOptions {
+  /** The signal by which the program ends itself. */
+  readonly signal?: 'SIGKILL' | 'SIGTERM'
+  readonly env?: Record<string, string>
+}
+
+/** Runs a file, which must succeed. Returns its stdout. */
+export function runNode(args: readonly string[], { signal, env }: RunOptions = {}): string {
+  const ended = spawnSync(process.execPath, args, {
+    cwd: APP,
+    env: { ...process.env, ...env },
+    encoding: 'utf8',
+    maxBuffer: Infinity,
+  })
   const isExpected = signal === undefined ? ended.status === 0 : ended.signal === signal || ended.status === 143
   if (!isExpected) throw new Error(`${args.join(' ')} has ended with ${ended.signal ?? ended.status}:\n${ended.stderr}`)
   return ended.stdout
