@@ -70,6 +70,7 @@ const OF_LANES = ['showGrants', 'callsTo'] as const
 const OF_CALLEE = [
   'allow',
   'nameCallers',
+  'refuseCallers',
   'perform',
   'setGuard',
   'peerHas',
@@ -103,6 +104,8 @@ export interface Rpc
   readonly builtins: Builtins
   /** Sets the handler that stops an actor which did not acknowledge its cancel. The handler must not reject. */
   onUnacknowledgedCancel(listener: (actor: ActorRef, why: string) => Promise<void>): void
+  /** Sets the listener for called peers whose release is below the floor. */
+  onTooOld(listener: (peer: ActorRef) => void): void
   /** Reports a violation of another protocol, such as discovery. */
   reportViolation(peer: string, error: ProtocolError): void
   /** Sets the listener for all protocol violations. */
@@ -187,6 +190,9 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     builtins,
     onUnacknowledgedCancel: (listener) => {
       caller.onUnacknowledgedCancel = listener
+    },
+    onTooOld: (listener) => {
+      caller.lanes.onTooOld = listener
     },
     reportViolation: (peer, error) => violations.report(peer, error),
     onViolation: (listener) => {

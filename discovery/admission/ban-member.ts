@@ -1,7 +1,7 @@
 import { GreenroomError, InvalidArgument, type ActorRef } from '../../node/errors/errors.ts'
 import { filterByIdEnd, filterByName, sameName } from '../../node/input/names.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionTypes, readOptions, renamedTo, showGiven } from '../../node/input/read-options.ts'
+import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { MAX_BAN_REASON, bannedMemberOf, type BannedMember } from '../records/ban.ts'
 import { currentDiscovery } from '../shell/discovery.ts'
 import type { Confirmations } from './confirmations.ts'
@@ -15,12 +15,9 @@ const MIN_ID_CHARACTERS = 4
 export interface BanOptions {
   /** The reason, shown in the list of bans; at most 256 characters. Default: none. */
   readonly reason?: string
-  /** @deprecated Use {@link reason}. */
-  readonly why?: string
 }
 
-const reasonType = option.string(MAX_BAN_REASON)
-const BAN_OPTIONS: OptionTypes<BanOptions> = { reason: reasonType, why: renamedTo('reason', reasonType) }
+const BAN_OPTIONS: OptionTypes<BanOptions> = { reason: option.string(MAX_BAN_REASON) }
 
 /**
  * Bans a root and its descendants from a named mesh. Every root disconnects it, removes it from the registry and

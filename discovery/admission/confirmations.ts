@@ -8,13 +8,4 @@ export interface Confirmations {
    * that shares a live root's name also has the end of its id.
    */
   readonly unconfirmed: readonly string[]
-  /** @deprecated Use {@link confirmed}. */
-  readonly told: readonly string[]
-  /** @deprecated Use {@link unconfirmed}. */
-  readonly untold: readonly string[]
-}
-
-/** The deprecated fields are plain copies, so they also survive JSON and calls. */
-export function confirmations(confirmed: readonly string[], unconfirmed: readonly string[]): Confirmations {
-  return { confirmed, unconfirmed, told: confirmed, untold: unconfirmed }
 }

@@ -11,7 +11,7 @@ import { secretIdOf } from '../records/secret-proof.ts'
 import { openRendezvousFolder } from '../rendezvous/rendezvous-directory.ts'
 import type { MeshPaths } from './mesh-paths.ts'
 import { SECRET_BYTES } from './secret-file.ts'
-import { hasRunningRoots, readStoredMesh } from './stored-mesh.ts'
+import { readStoredMesh } from './stored-mesh.ts'
 
 const MARK_FILE = 'founding.json'
 const MAX_MARK_BYTES = 1024 * 1024
@@ -68,10 +68,8 @@ async function undoMarked(paths: MeshPaths, file: string, pid: number): Promise<
   if (mark?.pid !== pid) return
   const { ledger } = await readStoredMesh(paths)
   const isOwn = ledger === undefined || secretIdOf(ledger.newest) === mark.secretId
-  // Programs of earlier releases leave the mark in place.
-  const isUsed = await hasRunningRoots(paths)
   const wasMarked = await removeMark(file)
-  if (!isOwn || isUsed || !wasMarked) return
+  if (!isOwn || !wasMarked) return
   // A state directory that could not take the mark may be another user's.
   const folders = dirname(file) === paths.kept ? foldersOf(paths) : [paths.runtime]
   const made = (await contentsOf(folders)).filter((path) => !mark.earlier.includes(path))

@@ -16,7 +16,7 @@ import { rosterSaveDelayMs } from '../records/save-delay.ts'
 import type { Ban, SignedBan } from '../records/ban.ts'
 import type { Discovery, Observation } from '../shell/discovery.ts'
 import { oldSecretAdvice, renew } from './join-requests.ts'
-import { type Confirmations, confirmations } from './confirmations.ts'
+import type { Confirmations } from './confirmations.ts'
 import { LedgerExchange } from './ledger-exchange.ts'
 import type { LedgerUpdate } from './ledger-messages.ts'
 import type { Ledger, LedgerPeer } from './ledger.ts'
@@ -328,7 +328,7 @@ export class LedgerKeeper {
         registry.get(peer)?.name ?? (name === '' ? peer : liveNames.has(name) ? showActor({ name, id: peer }) : name)
       )
     }
-    return confirmations(confirmed.map(nameOf).sort(), [...new Set(missing)].map(nameOf).sort())
+    return { confirmed: confirmed.map(nameOf).sort(), unconfirmed: [...new Set(missing)].map(nameOf).sort() }
   }
 
   /** Returns the peer ids of the neighbours that have confirmed, and of those that have not. */

@@ -283,11 +283,9 @@ class HeldName implements Claim {
   }
 
   #warnOfSecondHolder(): void {
-    const { claims, provisional } = this.#discovery.state
-    // An older arbiter does not say what it misses.
-    const missing = claims.missing === undefined && provisional ? 'misses most of its roots' : claims.missing
-    if (this.#token === undefined || this.#replicas !== undefined || typeof missing !== 'string') return
-    const arbiter = `the arbiter ${showActor(this.#actor(claims.ackedBy!.peerId))}`
+    const { missing, ackedBy } = this.#discovery.state.claims
+    if (this.#token === undefined || this.#replicas !== undefined || missing === null) return
+    const arbiter = `the arbiter ${showActor(this.#actor(ackedBy!.peerId))}`
     warnRarely(this.#discovery, 'discovery', describeDoubt(this.name, arbiter, missing))
   }
 

@@ -39,7 +39,7 @@ export function compareFencingTokens(a: FencingToken, b: FencingToken): number {
 
 /** The public view of a fence; `serial` is 0 for an arbiter's own token. */
 export function fencingToken(fence: Fence): FencingToken {
-  const { inc, peerId, serial, offset = 0 } = fence
+  const { inc, peerId, serial, offset } = fence
   if (offset > 0 && offset < EARLIEST_OFFSET) warnRarely(fencingToken, 'discovery', UNSET_CLOCK)
   const term = publicTerm(fence)
   return { term, serial, order: `${fixed(term)}.${fixed(inc)}.${peerId}.${fixed(serial)}` }

@@ -20,8 +20,7 @@ export interface SingletonOptions {
    * only after 6 s in profile `loopback`, 12 s in `lan` and 40 s in `wan`. A caller that lacks a majority warns and waits.
    *
    * The promise holds while no more than this many callers live, and while the work stops within a second of its cancel.
-   * Before a caller is replaced by one with a shorter profile, leave a pause of 40 s. The callers and the arbiter need
-   * release 0.8.0 or later.
+   * Before a caller is replaced by one with a shorter profile, leave a pause of 40 s.
    */
   readonly replicas?: number
 }

@@ -21,9 +21,9 @@ export function watchReplicas(discovery: Discovery, name: string, replicas: numb
     const replica = state.claims.own.values().find((one) => one.name === name && one.replica !== undefined)?.replica
     if (replica?.tally === undefined) return
     const problems = problemsOf(discovery, replicas, replica.tally)
-    sinceSurplus = (replica.tally?.callers ?? 0) > replicas ? 0 : sinceSurplus + 1
+    sinceSurplus = replica.tally.callers > replicas ? 0 : sinceSurplus + 1
     const { missing } = state.claims
-    if (replica.isBacked && typeof missing === 'string' && sinceSurplus < SURPLUS_RENEWALS)
+    if (replica.isBacked && missing !== null && sinceSurplus < SURPLUS_RENEWALS)
       problems.push([
         `may run twice: it has had more callers than its ${replicas} replicas, and its arbiter ${missing}`,
         1,
@@ -36,17 +36,8 @@ export function watchReplicas(discovery: Discovery, name: string, replicas: numb
   return () => stopTimer(timer)
 }
 
-function problemsOf({ state }: Discovery, own: number, tally: Tally | null): [text: string, renewals: number][] {
+function problemsOf({ state }: Discovery, own: number, tally: Tally): [text: string, renewals: number][] {
   const show = (id: string): string => showActor({ name: state.registry.get(id)?.name ?? 'an actor', id })
-  if (tally === null) {
-    const arbiter = show(state.claims.ackedBy!.peerId)
-    return [
-      [
-        `waits, because 'replicas' needs release 0.8.0 or later: upgrade the arbiter ${arbiter}, and this actor's root`,
-        LASTING_RENEWALS,
-      ],
-    ]
-  }
   const { replicas, callers, differs } = tally
   const problems: [string, number][] = []
   if (callers < majority(replicas)) {
@@ -54,7 +45,7 @@ function problemsOf({ state }: Discovery, own: number, tally: Tally | null): [te
     problems.push([`waits for a majority: only ${counts}. Start or reconnect the others`, LASTING_RENEWALS])
   }
   if (differs !== undefined) {
-    const theirs = differs.replicas ?? 'none, or a release before 0.8.0'
+    const theirs = differs.replicas ?? 'none'
     const text = `has replicas: ${own} here, but ${show(differs.actor)} has ${theirs}: give all callers the same number`
     problems.push([text, LASTING_RENEWALS])
   }

@@ -8,23 +8,22 @@ import { mergeLeaderClaim, reviewRival } from './election/follow-leader.ts'
 import type { VerifiedRecord } from './registry/fact.ts'
 import { noteHeard, noteLag } from './swim/health.ts'
 import type { Input, TimerName } from './state/input.ts'
-import { onClaimHandover, reviewGracePeriod } from './leases/claim-table.ts'
+import { onClaimHandover } from './leases/claim-table.ts'
 import { awaitJoin, onJoining, onJoinTimer, onSearched, reviewJoin } from './swim/joining.ts'
 import * as links from './swim/links.ts'
 import type { Message } from './state/messages.ts'
 import { flush, flushToChildren } from './state/outbox.ts'
-import { askOlderRoots } from './state/peer-profiles.ts'
 import { compare, onBuckets, startPull } from './swim/pull.ts'
 import { requestNext, announceLeave, mergeOwnRecord } from './swim/own-record.ts'
 import { onPersisted, onPersistFailed } from './election/persisted.ts'
 import * as probes from './swim/probes.ts'
 import { onProbe, onProbeRequest } from './swim/indirect-probes.ts'
 import { onRoll, onRollCall, restoreVotes } from './election/elector-roll.ts'
-import { ownRecord, type CoreState, type Turn } from './state/state.ts'
+import { ownRecord, type CoreState, type Step } from './state/state.ts'
 import { passKeptOffset, raiseTermOffset } from './state/term-offset.ts'
 import { onReceived, onSuspicionTimer, reviewSuspicions } from './swim/suspicion.ts'
 import * as sync from './swim/sync.ts'
-import { applyChanges, declareDead, onBanned } from './swim/verdict.ts'
+import { applyChanges, declareDead, isShutOut, onBanned, onTooOld } from './swim/verdict.ts'
 import { onPreVote, onVote } from './election/voter.ts'
 
 /**
@@ -41,26 +40,26 @@ import { onPreVote, onVote } from './election/voter.ts'
  * ```
  */
 export function step(state: CoreState, now: number, rng: () => number, input: Input): Effect[] {
-  const turn: Turn = { state, now, rng, effects: [], review: false }
+  const current: Step = { state, now, rng, effects: [], review: false }
   if (input.type === 'start') {
     if (state.own !== undefined) throw new TypeError('the core has already been started')
     if (input.wallClock !== undefined) state.election.wallClockAhead = input.wallClock - now
     state.election.keptOffset = input.keptOffset ?? 0
     state.claims.mayHaveRival = input.mayHaveRival === true
     raiseTermOffset(state.election, (input.votes ?? input.answer)?.offset)
-    start(turn, input)
+    start(current, input)
   } else {
     ownRecord(state)
-    election.checkLease(turn)
-    claims.checkClaims(turn)
-    dispatch(turn, input)
+    election.checkLease(current)
+    claims.checkClaims(current)
+    dispatch(current, input)
   }
-  settle(turn)
-  return turn.effects
+  settle(current)
+  return current.effects
 }
 
 function start(
-  turn: Turn,
+  step: Step,
   {
     own,
     expectPeers = false,
@@ -71,118 +70,118 @@ function start(
     answer,
   }: Extract<Input, { type: 'start' }>,
 ): void {
-  const { state, now } = turn
+  const { state, now } = step
   // An earlier process with this peer id may have made a promise that is still in force.
   if (resumed) state.election.awakeAt = now + state.profile.lease
   state.claims.life = own.record.inc
-  onOwn(turn, own)
+  onOwn(step, own)
   for (const { peerId } of state.registry.roots()) state.liveness.rings.add(peerId, own.record.peerId)
-  if (state.elector !== undefined && state.quorum !== undefined) restoreVotes(turn, state.elector, state.quorum, votes)
-  sync.onSyncTimer(turn)
+  if (state.elector !== undefined && state.quorum !== undefined) restoreVotes(step, state.elector, state.quorum, votes)
+  sync.onSyncTimer(step)
   const root = own.record.parent === undefined
   if (root && !expectPeers) {
-    sync.join(turn, true)
+    sync.join(step, true)
     return
   }
   state.searches = searches
   if (root) state.joinBy = now + (joinWait ?? state.profile.joinWait)
-  if (answer === undefined) awaitJoin(turn)
-  else sync.applyInitialState(turn, answer)
+  if (answer === undefined) awaitJoin(step)
+  else sync.applyInitialState(step, answer)
 }
 
-function dispatch(turn: Turn, input: Exclude<Input, { type: 'start' }>): void {
-  const { state } = turn
+function dispatch(step: Step, input: Exclude<Input, { type: 'start' }>): void {
+  const { state } = step
   switch (input.type) {
     case 'own':
-      onOwn(turn, input.own)
+      onOwn(step, input.own)
       return
     case 'changed':
-      requestNext(turn)
+      requestNext(step)
       return
     case 'peers':
-      links.addPeers(turn, input.peers)
+      links.addPeers(step, input.peers)
       return
     case 'searched':
-      onSearched(turn)
+      onSearched(step)
       return
     case 'seedMissing':
       state.missingSeeds[input.isMissing ? 'add' : 'delete'](input.seed)
       return
     case 'answered':
-      links.onAnswered(turn, input.peerId)
+      links.onAnswered(step, input.peerId)
       return
     case 'pull':
-      startPull(turn, input.peerId)
+      startPull(step, input.peerId)
       return
     case 'connected':
-      links.onConnected(turn, input.peerId, input.isRemote === true)
+      links.onConnected(step, input.peerId, input.isRemote === true)
       return
     case 'movedRemote':
-      links.onMovedRemote(turn, input.peerId)
+      links.onMovedRemote(step, input.peerId)
       return
     case 'subscribed':
-      if (state.links.has(input.peerId)) sync.startSync(turn, input.peerId)
+      if (state.links.has(input.peerId)) sync.startSync(step, input.peerId)
       return
     case 'received':
-      onReceived(turn, input.peerId)
+      onReceived(step, input.peerId)
       return
     case 'disconnected':
-      links.onDisconnected(turn, input.peerId)
+      links.onDisconnected(step, input.peerId)
       return
     case 'dialled':
-      links.onDialled(turn, input.peerId, input.outcome)
+      links.onDialled(step, input.peerId, input.outcome)
       return
     case 'lookupFailed':
-      onLookupFailed(turn, input.peerId)
+      onLookupFailed(step, input.peerId)
       return
     case 'childExited':
-      onChildExited(turn, input.peerId)
+      onChildExited(step, input.peerId)
       return
     case 'rootExited':
-      onRootExited(turn, input)
-      return
-    case 'profile':
-      onProfile(turn, input)
+      onRootExited(step, input)
       return
     case 'paused':
-      turn.state.liveness.paused = new Set(input.peerIds)
-      for (const peerId of input.peerIds) turn.state.liveness.suspicions.delete(peerId)
+      step.state.liveness.paused = new Set(input.peerIds)
+      for (const peerId of input.peerIds) step.state.liveness.suspicions.delete(peerId)
       return
     case 'banned':
-      onBanned(turn, input.peerIds)
+      onBanned(step, input.peerIds)
+      return
+    case 'tooOld':
+      onTooOld(step, input.record)
       return
     case 'claim':
-      claims.onClaim(turn, input.id, input.name, input.replicas)
+      claims.onClaim(step, input.id, input.name, input.replicas)
       return
     case 'unclaim':
-      claims.onUnclaim(turn, input.ids)
+      claims.onUnclaim(step, input.ids)
       return
     case 'message':
-      onMessage(turn, input.from, input.via, input.message)
+      onMessage(step, input.from, input.via, input.message)
       return
     case 'timer':
-      noteLag(turn, state.timers.get(input.name) ?? turn.now)
+      noteLag(step, state.timers.get(input.name) ?? step.now)
       state.timers.delete(input.name)
-      timers[input.name](turn)
+      timers[input.name](step)
       return
     case 'persisted':
-      onPersisted(turn, input.id)
+      onPersisted(step, input.id)
       return
     case 'persistFailed':
-      onPersistFailed(turn, input.id)
+      onPersistFailed(step, input.id)
       return
     case 'leave':
-      leave(turn)
+      leave(step)
   }
 }
 
-const timers: Readonly<Record<TimerName, (turn: Turn) => void>> = {
+const timers: Readonly<Record<TimerName, (step: Step) => void>> = {
   batch: flush,
   handDown: flushToChildren,
   sync: sync.onSyncTimer,
-  join: (turn) => {
-    onJoinTimer(turn)
-    dialMoreSeeds(turn)
+  join: (step) => {
+    onJoinTimer(step)
+    dialMoreSeeds(step)
   },
   links: planDials,
   probe: probes.onProbeTimer,
@@ -195,151 +194,143 @@ const timers: Readonly<Record<TimerName, (turn: Turn) => void>> = {
   claimTable: claims.onGrantsTimer,
 }
 
-function onMessage(turn: Turn, from: string, via: 'stream' | 'gossip', message: Message): void {
-  if (from === ownRecord(turn.state).peerId) return
-  noteHeard(turn, from)
-  raiseTermOffset(turn.state.election, message.offset)
+function onMessage(step: Step, from: string, via: 'stream' | 'gossip', message: Message): void {
+  if (from === ownRecord(step.state).peerId || isShutOut(step.state, from, message)) return
+  noteHeard(step, from)
+  raiseTermOffset(step.state.election, message.offset)
   if (message.type === 'facts') {
-    mergeLeaderClaim(turn, message.claim, via === 'stream' ? from : undefined)
-    const isNew = turn.state.registry.stored(from) === undefined
-    mergeFacts(turn, from, via, message.facts)
-    if (isNew) sync.onChildKnown(turn, from)
-    if (via === 'stream') onJoining(turn, from, message)
+    mergeLeaderClaim(step, message.claim, via === 'stream' ? from : undefined)
+    const isNew = step.state.registry.stored(from) === undefined
+    mergeFacts(step, from, via, message.facts)
+    if (isNew) sync.onChildKnown(step, from)
+    if (via === 'stream') onJoining(step, from, message)
     return
   }
   // All other messages are valid only on a neighbour's stream.
-  if (via === 'gossip' || !turn.state.links.has(from)) return
+  if (via === 'gossip' || !step.state.links.has(from)) return
   switch (message.type) {
     case 'sync':
-      sync.onSync(turn, from, message)
+      sync.onSync(step, from, message)
       return
     case 'buckets':
-      onBuckets(turn, from, message)
+      onBuckets(step, from, message)
       return
     case 'state':
-      sync.onState(turn, from, message)
+      sync.onState(step, from, message)
       return
     case 'prevote':
-      onPreVote(turn, from, message)
+      onPreVote(step, from, message)
       return
     case 'vote':
-      onVote(turn, from, message)
+      onVote(step, from, message)
       return
     case 'prevoted':
     case 'voted':
-      election.onBallot(turn, from, message)
+      election.onBallot(step, from, message)
       return
     case 'beat':
-      election.onHeartbeat(turn, from, message)
+      election.onHeartbeat(step, from, message)
       return
     case 'beaten':
-      election.onHeartbeatAck(turn, from, message)
+      election.onHeartbeatAck(step, from, message)
       return
     case 'release':
-      election.onRelease(turn, from, message)
+      election.onRelease(step, from, message)
       return
     case 'handover':
-      election.onHandover(turn, from, message)
+      election.onHandover(step, from, message)
       return
     case 'rollcall':
-      onRollCall(turn, from, message)
+      onRollCall(step, from, message)
       return
     case 'roll':
-      onRoll(turn, from, message)
+      onRoll(step, from, message)
       return
     case 'probe':
-      onProbe(turn, from, message)
-      compare(turn, from, message.digest)
+      onProbe(step, from, message)
+      compare(step, from, message.digest)
       return
     case 'ack':
-      probes.onAck(turn, from, message)
-      compare(turn, from, message.digest)
+      probes.onAck(step, from, message)
+      compare(step, from, message.digest)
       return
     case 'probeRequest':
-      onProbeRequest(turn, from, message)
+      onProbeRequest(step, from, message)
       return
     case 'nack':
-      probes.onNack(turn, from, message)
+      probes.onNack(step, from, message)
       return
     case 'claims':
-      claims.onClaims(turn, from, message)
+      claims.onClaims(step, from, message)
       return
     case 'granted':
-      claims.onClaimAnswers(turn, message)
+      claims.onClaimAnswers(step, message)
       return
     case 'books':
-      onClaimHandover(turn, from, message)
+      onClaimHandover(step, from, message)
   }
 }
 
-function onOwn(turn: Turn, own: VerifiedRecord): void {
-  const changes = mergeOwnRecord(turn, own)
+function onOwn(step: Step, own: VerifiedRecord): void {
+  const changes = mergeOwnRecord(step, own)
   if (changes === undefined) return
-  applyChanges(turn, changes)
-  if (own.record.status === 'left') announceLeave(turn, own)
-}
-
-function onProfile(turn: Turn, { peerId, inc, profile }: Extract<Input, { type: 'profile' }>): void {
-  const root = turn.state.olderRoots.get(peerId)
-  if (root?.inc !== inc) return
-  root.profile = profile
-  reviewGracePeriod(turn)
+  applyChanges(step, changes)
+  if (own.record.status === 'left') announceLeave(step, own)
 }
 
 /** A parent sees its child's exit directly, so no suspicion is needed. */
-function onChildExited(turn: Turn, peerId: string): void {
-  const { state } = turn
+function onChildExited(step: Step, peerId: string): void {
+  const { state } = step
   state.exited.add(peerId)
   evictOldest(state.exited, state.limits.exited)
-  claims.onClaimantExited(turn, peerId)
+  claims.onClaimantExited(step, peerId)
   const known = state.registry.stored(peerId)
-  if (known !== undefined) declareDead(turn, known.record)
+  if (known !== undefined) declareDead(step, known.record)
 }
 
-function onRootExited(turn: Turn, { peerId, inc }: Extract<Input, { type: 'rootExited' }>): void {
-  const { exitedRoots, limits } = turn.state
-  turn.state.election.view.missing.delete(peerId)
+function onRootExited(step: Step, { peerId, inc }: Extract<Input, { type: 'rootExited' }>): void {
+  const { exitedRoots, limits } = step.state
+  step.state.election.view.missing.delete(peerId)
   exitedRoots.set(peerId, inc)
   evictOldest(exitedRoots, limits.exited)
-  claims.sendLastRenewal(turn, peerId, inc)
-  turn.review = true
+  claims.sendLastRenewal(step, peerId, inc)
+  step.review = true
 }
 
 /** An unreachable root may be dead or partitioned, so it is verified by a dial. */
-function onLookupFailed(turn: Turn, peerId: string): void {
-  const { state } = turn
+function onLookupFailed(step: Step, peerId: string): void {
+  const { state } = step
   const record = state.registry.get(peerId)
   const own = ownRecord(state)
   // A linked peer is alive, whatever made the call fail.
   if (record === undefined || state.links.has(peerId) || peerId === own.peerId) return
   // Only its parent declares a child dead.
-  if (record.parent === undefined && own.parent === undefined) links.verify(turn, record)
+  if (record.parent === undefined && own.parent === undefined) links.verify(step, record)
 }
 
-function leave(turn: Turn): void {
-  const { state } = turn
+function leave(step: Step): void {
+  const { state } = step
   if (state.leaving) return
   state.leaving = true
-  turn.review = true
-  requestNext(turn, 'left')
+  step.review = true
+  requestNext(step, 'left')
 }
 
 /** Updates derived state once, at the end of a step. */
-function settle(turn: Turn): void {
-  reviewJoin(turn)
-  if (turn.state.joined) passKeptOffset(turn.state.election, turn.now)
-  reviewRival(turn)
+function settle(step: Step): void {
+  reviewJoin(step)
+  if (step.state.joined) passKeptOffset(step.state.election, step.now)
+  reviewRival(step)
   // Winning or abandoning an election requires another review.
-  for (let round = 0; turn.review && round < 4; round++) {
-    turn.review = false
-    links.reviewLinks(turn)
-    askOlderRoots(turn)
-    reviewSuspicions(turn)
-    probes.reviewProbes(turn)
-    election.reviewElection(turn)
+  for (let round = 0; step.review && round < 4; round++) {
+    step.review = false
+    links.reviewLinks(step)
+    reviewSuspicions(step)
+    probes.reviewProbes(step)
+    election.reviewElection(step)
   }
-  const before = turn.state.arbiter
-  election.reviewArbiter(turn)
-  const { arbiter } = turn.state
-  claims.reviewClaims(turn, arbiter !== null && arbiter !== before)
+  const before = step.state.arbiter
+  election.reviewArbiter(step)
+  const { arbiter } = step.state
+  claims.reviewClaims(step, arbiter !== null && arbiter !== before)
 }

@@ -2,7 +2,7 @@ import { checkActorName } from '../../node/input/actor-name.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { type ActorRef, DeadlineExceeded, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionTypes, readOptions, renamedTo, showGiven } from '../../node/input/read-options.ts'
+import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { type TraceSpan, type Tracing, tracing } from '../../node/scopes/tracing.ts'
 import {
@@ -42,17 +42,13 @@ export interface BroadcastTo {
   readonly where?: Where
   /** Timeout per actor in milliseconds, 1 to 2^31-1; default none. An actor that takes longer is `rejected`. */
   readonly timeoutMs?: number
-  /** @deprecated Use {@link timeoutMs}. */
-  readonly timeout?: number
 }
 
-const timeoutType = option.integer(1, MAX_TIMEOUT_MS)
 const BROADCAST_OPTIONS: OptionTypes<BroadcastTo> = {
   name: option.checkedBy(checkActorName),
   group: option.checkedBy<string>(checkGroup),
   ...FIND_OPTIONS,
-  timeoutMs: timeoutType,
-  timeout: renamedTo('timeoutMs', timeoutType),
+  timeoutMs: option.integer(1, MAX_TIMEOUT_MS),
 }
 
 /** One actor's result of a broadcast. */

@@ -38,6 +38,6 @@ function matches(pattern: string, name: string): boolean {
   const parts = pattern
     .normalize()
     .split('*')
-    .map((part) => part.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&'))
+    .map((part) => RegExp.escape(part))
   return new RegExp(`^${parts.join('.*')}$`, 'su').test(name.normalize())
 }

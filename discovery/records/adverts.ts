@@ -8,7 +8,7 @@ export interface Adverts {
   readonly revocations?: Uint8Array | undefined
   /**
    * `resident` for a root that is preferred as a relay, `off` for one that neither relays nor is relayed, and `on` for
-   * the others. Releases before 0.8.0 leave out `on`.
+   * the others. A record that has no room leaves it out.
    */
   readonly relay?: 'resident' | 'on' | 'off' | undefined
 }

@@ -1,11 +1,11 @@
-// Releases before 0.5.0 refuse a record with more than 16 groups or 64 modules, but relay metadata that they do not know. So
-// an actor with many kinds of entities puts the rest there. Those releases see only its first kinds.
+// The last release refuses a record that lists more than 16 groups or 64 modules. So an actor with many kinds of entities
+// puts the rest under two further keys.
 import * as v from '../../node/input/shapes.ts'
 import { MAX_GROUPS } from './metadata.ts'
 
 /** The modules of one actor, including its kinds of entities and its workflows. */
 export const MAX_MODULES = 256
-/** The modules that every release reads. */
+/** The modules in a record's own list. */
 export const LISTED_MODULES = 64
 
 /** The group of the actors that serve a kind of entity. Their records also have the kind as a module. */

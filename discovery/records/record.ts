@@ -37,11 +37,13 @@ export interface ActorRecord {
   /** Names of the modules whose functions can be called. */
   readonly modules: readonly string[]
   readonly meta: Metadata
+  /** The `PROTOCOL` of the actor's build. The last release has none, like those below the floor. */
+  readonly protocol?: number
   /** Roots only: proof that it knows the newest mesh secret. See `proofOf`. */
   readonly proof?: Uint8Array
-  /** Roots only: the profile of the tree. Releases up to 0.2.0 name none. */
+  /** Roots only: the profile of the tree. */
   readonly profile?: ProfileName
-  /** Roots only. Releases up to 0.3.0 have none. */
+  /** Roots only. */
   readonly adverts?: Adverts
 }
 
@@ -116,6 +118,7 @@ function encodeRecord(record: ActorRecord): Uint8Array {
   if (groups.length > 0) meta.push(['groups', groups])
   if (tags.length > 0) meta.push(['tags', tags])
   if (version !== undefined) meta.push(['version', version])
+  if (record.protocol !== undefined) meta.push(['protocol', record.protocol])
   if (record.proof !== undefined) meta.push(['proof', Buffer.from(record.proof)])
   if (record.profile !== undefined) meta.push(['profile', record.profile])
   if (record.adverts !== undefined) meta.push(...advertEntries(record.adverts))
@@ -190,9 +193,9 @@ const metaShape = v.pipe(
     tags: v.optional(v.list(v.utf8(1, MAX_TAG_BYTES), MAX_TAGS)),
     version: v.optional(v.utf8(1, MAX_VERSION_BYTES)),
     ...overflowFields(recordLimits.moduleBytes),
+    protocol: v.optional(v.count),
     proof: v.optional(v.bytes(PROOF_BYTES)),
     profile: v.lenient(v.matching('a profile', isProfileName)),
-    // A root without `publishes` is treated like one of a release before 0.4.0.
     publishes: v.lenient(v.matching<Uint8Array | true>('hashes of topics', isPublishes)),
     awaits: v.lenient(v.matching<Uint8Array | true>('hashes of topics', isPublishes)),
     revocations: v.lenient(v.bytes(1, recordLimits.bytes)),
@@ -227,7 +230,7 @@ function readFields(fields: unknown): ActorRecord {
   if (hasParent === isRoot(record))
     throw fail('a root has no parent and names itself as root; every other actor has a parent and another root')
   if (parent === record.peerId) throw fail('parent is the actor itself')
-  const { proof, profile, publishes, awaits, revocations, relay, modules: moreModules, kinds, ...said } = meta
+  const { protocol, proof, profile, publishes, awaits, revocations, relay, modules: moreModules, kinds, ...said } = meta
   const listed = { modules: record.modules, groups: said.groups ?? [] }
   const { modules, groups } = joinOverflow(listed, { modules: moreModules, kinds })
   return {
@@ -235,6 +238,7 @@ function readFields(fields: unknown): ActorRecord {
     modules,
     meta: { ...said, ...(groups.length > 0 && { groups }) } as Metadata,
     ...(hasParent && { parent }),
+    ...(protocol !== undefined && { protocol }),
     ...(proof !== undefined && { proof }),
     ...(profile !== undefined && { profile }),
     ...(publishes !== undefined && {

@@ -8,21 +8,15 @@ import { decode, encode } from '../../rpc/codec/codec.ts'
 export const SIGNATURE_BYTES = 64
 
 /** Signs synchronously; libp2p's `sign` may return a promise. */
-export function signBytes(bytes: Uint8Array, { raw, publicKey }: Ed25519PrivateKey): Uint8Array {
+export function signBytes(bytes: Uint8Array, { raw }: Ed25519PrivateKey): Uint8Array {
   // A libp2p private key is the 32-byte seed followed by the public key.
-  const key = createPrivateKey({
-    key: { kty: 'OKP', crv: 'Ed25519', d: base64url(raw.subarray(0, 32)), x: base64url(publicKey.raw) },
-    format: 'jwk',
-  })
+  const key = createPrivateKey({ key: raw.subarray(0, 32), format: 'raw-private', asymmetricKeyType: 'ed25519' })
   return new Uint8Array(sign(null, bytes, key))
 }
 
 /** Verifies a signature. @throws Error when the peer id is not Ed25519 */
 export function isSignedBy(peerId: string, bytes: Uint8Array, signature: Uint8Array): boolean {
-  const key = createPublicKey({
-    key: { kty: 'OKP', crv: 'Ed25519', x: base64url(publicKeyIn(peerId)) },
-    format: 'jwk',
-  })
+  const key = createPublicKey({ key: publicKeyIn(peerId), format: 'raw-public', asymmetricKeyType: 'ed25519' })
   return verify(null, bytes, key, signature)
 }
 
@@ -44,10 +38,6 @@ function readKey(text: string): Uint8Array {
   // Accept only the canonical form, so that one key cannot have two ids.
   if (peerId.type !== 'Ed25519' || peerId.toString() !== text) throw new Error('not a valid Ed25519 peer id')
   return peerId.publicKey.raw
-}
-
-function base64url(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString('base64url')
 }
 
 export const peerIdShape = v.matching('the peer id of an Ed25519 key', isPeerId)

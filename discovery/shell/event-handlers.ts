@@ -50,8 +50,6 @@ export class EventHandlers {
   #onDown({ record: { peerId, parent }, why }: Event & { readonly type: 'down' }): void {
     // Reading removes the entry of a killed root. A spinning one keeps it, so that the debugger finds its process.
     if (why === 'dead' && parent === undefined) this.#options.rendezvous?.entries().catch(() => {})
-    // Older builds declare a child dead when their look-up of it times out. Only its parent knows.
-    if (why === 'dead' && parent !== undefined && this.#state.registry.tombstone(peerId)?.by !== parent) return
     // This fails pending calls. A peer that returns gets a new connection.
     if (why === 'dead' || why === 'subtree') this.abortIfUnresponsive(peerId)
   }

@@ -98,12 +98,8 @@ export class Neighbours {
   /** Connects and opens a stream unless there is one. @throws Error when the dial fails */
   async open(peer: string, addresses: readonly string[], withinMs: number): Promise<void> {
     if (this.#streams.has(peer)) return
-    let opening = this.#opening.get(peer)
-    if (opening === undefined) {
-      opening = this.#dial(peer, addresses, withinMs).finally(() => this.#opening.delete(peer))
-      this.#opening.set(peer, opening)
-    }
-    await opening
+    const dial = (): Promise<void> => this.#dial(peer, addresses, withinMs).finally(() => this.#opening.delete(peer))
+    await this.#opening.getOrInsertComputed(peer, dial)
   }
 
   /** Drops the message if there is no stream. The core is notified of the disconnect. */

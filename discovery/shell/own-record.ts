@@ -1,4 +1,5 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
+import { PROTOCOL } from '../../node/system/release-floor.ts'
 import type { VerifiedRecord } from '../core/registry/fact.ts'
 import { sameStrings, type Version } from '../core/registry/version.ts'
 import { type Adverts, NO_ADVERTS } from '../records/adverts.ts'
@@ -94,6 +95,7 @@ export class OwnRecord {
       status,
       modules,
       meta,
+      protocol: PROTOCOL,
       ...(secret === undefined ? {} : { proof: proofOf(secret(), self.id) }),
     }
   }

@@ -9,7 +9,6 @@ import type { Target } from '../../rpc/caller/target.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import { targetOf } from '../records/actor-info.ts'
 import { type InitialSync, readInitialSync, encodeInitialSync } from './initial-sync.ts'
-import { askProfile } from './ask-profile.ts'
 import { EventHandlers } from './event-handlers.ts'
 import { CoreLoop, type OutwardEffect } from './core-loop.ts'
 import { hasSparseGossip, skipsTestDials } from '../core/state/economies.ts'
@@ -29,6 +28,7 @@ import {
   makeCurrent,
   type Observation,
 } from './discovery.ts'
+import { Floor } from './floor.ts'
 import { followLiveness, onAbsenceTimeout } from './follow-liveness.ts'
 import { FOREIGN_PEER, isForeignPeer } from './foreign-peer.ts'
 import { Inbox, type Refusals } from './inbox.ts'
@@ -38,7 +38,7 @@ import { GossipNeighbours, Neighbours } from './neighbours.ts'
 import type { OwnMetadata } from './own-metadata.ts'
 import { OwnRecord } from './own-record.ts'
 import type { Adverts } from '../records/adverts.ts'
-import { type ActorRecord, openRecord, type SignedRecord } from '../records/record.ts'
+import { openRecord, type SignedRecord } from '../records/record.ts'
 import type { LeadershipSnapshot } from './snapshot.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import { SuspectInput } from './suspect-input.ts'
@@ -89,6 +89,7 @@ class Shell implements Discovery {
   /** Roots only. */
   readonly #gossipNeighbours: GossipNeighbours | undefined
   readonly #suspects: SuspectInput
+  readonly #floor: Floor
   readonly #record: OwnRecord
   readonly #listeners = new Set<(event: Observation) => void>()
   readonly #log = areaLog('discovery')
@@ -121,6 +122,7 @@ class Shell implements Discovery {
     this.#suspects = new SuspectInput(options.network, this.state.liveness, (peerId) =>
       this.#core.feed({ type: 'received', peerId }),
     )
+    this.#floor = new Floor(this, options.network, (record) => this.#core.feed({ type: 'tooOld', record }))
     this.metadata = options.metadata
     this.#record = new OwnRecord(options, () => this.#core.feed({ type: 'changed' }))
     this.#inbox = new Inbox({
@@ -241,7 +243,7 @@ class Shell implements Discovery {
   }
 
   async joined(): Promise<void> {
-    await this.#handlers.joined()
+    await this.#floor.requireOnJoin(this.#handlers.joined())
   }
 
   onEvent(listener: (event: Observation) => void): () => void {
@@ -433,15 +435,13 @@ class Shell implements Discovery {
       case 'persist':
         void this.#persist(effect.id, effect.votes)
         return
-      case 'askProfile':
-        void this.#askProfile(effect.root)
-        return
       case 'emit':
         this.#onCoreEvent(effect.event)
     }
   }
 
   #onCoreEvent(event: Event): void {
+    if (event.type === 'up' || event.type === 'updated') this.#floor.checkIfConnected(event.record.peerId)
     if (event.type === 'suspected') this.#suspects.watch(event.peerId)
     if (event.type === 'down' && event.why === 'dead')
       this.#localRoots.confirmExit(event.record, () => this.rootEnded(event.record.peerId, event.record.inc))
@@ -449,11 +449,6 @@ class Shell implements Discovery {
       this.#gossip?.setSparse(hasSparseGossip(this.state))
     this.#handlers.handle(event)
     this.report(event)
-  }
-
-  async #askProfile(root: ActorRecord): Promise<void> {
-    const profile = await askProfile(this, root)
-    if (profile !== undefined) this.#core.feed({ type: 'profile', peerId: root.peerId, inc: root.inc, profile })
   }
 
   async #persist(id: number, kept: PersistedVotes): Promise<void> {

@@ -66,14 +66,14 @@ export interface DiscoverySnapshot {
   readonly ended: readonly EndedSnapshot[]
   /**
    * Roots that were declared dead in the last day, but may only be cut off. Sorted by peer id; at most 10,000. Missing
-   * from the snapshots of release 0.2.0 and earlier.
+   * for a guest without the right `see`.
    */
   readonly lost?: readonly ActorRef[]
   /** Neighbours, sorted by peer id; at most 10,000. */
   readonly links: readonly ActorRef[]
   /**
    * The messages from other roots that told this root something new in the last 5 seconds, oldest first; at most 32.
-   * Missing from the snapshots of release 0.6.0 and earlier.
+   * Missing for a guest without the right `see`.
    */
   readonly arrivals?: readonly ArrivalSnapshot[]
   /** Pending dials, sorted by peer id; at most 10,000. */

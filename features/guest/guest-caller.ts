@@ -15,6 +15,11 @@ export function callerThrough(gateway: Target): typeof Caller {
   return class GuestCaller extends Caller {
     #last = { id: '', functionId: '', routed: '' }
 
+    constructor(...args: ConstructorParameters<typeof Caller>) {
+      super(...args)
+      this.lanes.onTooOld = undefined
+    }
+
     /** Frames are written faster when successive calls share one string. */
     override wireId({ id }: Target, functionId: string): string {
       if (id === gateway.id) return functionId

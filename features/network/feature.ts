@@ -16,7 +16,7 @@ export interface RelayFeatureOptions {
    * `off` keeps this root from relaying for other programs, and its tree from being relayed. Default: two members that
    * cannot dial each other are connected through a root that reaches both, and that cannot read their traffic.
    *
-   * The other values set up a relay in advance, which members of releases before 0.7.0 need.
+   * The other values set up a relay in advance. An invitation then has the relay's addresses too.
    *
    * `offer` lets all members keep a reservation at this root.
    *

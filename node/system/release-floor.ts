@@ -3,6 +3,9 @@ import { GreenroomError } from '../errors/errors.ts'
 
 export const OLDEST_RELEASE = '0.8.0'
 
+/** The number in this build's records. Raise it when a peer must be able to tell that the wire has changed. */
+export const PROTOCOL = 1
+
 /** Whether a version of greenroom, as in its `package.json`, is older than {@link OLDEST_RELEASE}. */
 export function isBelowFloor(version: string): boolean {
   return version.localeCompare(OLDEST_RELEASE, 'en', { numeric: true }) < 0

@@ -30,7 +30,7 @@ import {
 import type { TreeAuth } from '../wire/tree-auth.ts'
 import type { Violations } from '../wire/violations.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
-import { ServedLane } from './served-lane.ts'
+import { refuseLane, ServedLane } from './served-lane.ts'
 import type { Dispatcher, GuestLoad } from './dispatcher.ts'
 import { heldUntil, Task } from './task.ts'
 import { RecentErrors } from '../stats/recent-errors.ts'
@@ -92,6 +92,7 @@ export class Callee {
   #refused: Refused | undefined
   #held: PromiseWithResolvers<void> | undefined
   #nameOf: ((peer: string) => string | undefined) | undefined
+  #refusalOf: ((peer: string) => string | undefined) | undefined
 
   constructor(options: CalleeOptions) {
     this.#options = options
@@ -131,6 +132,11 @@ export class Callee {
     this.#nameOf = nameOf
   }
 
+  /** Refuses the new lanes of each peer for which `whyOf` gives a reason. The peer's calls fail with that text. */
+  refuseCallers(whyOf: (peer: string) => string | undefined): void {
+    this.#refusalOf = whyOf
+  }
+
   /** From now on, the guard decides on every request. */
   setGuard(guard: Guard): void {
     this.#dispatcher.guard = guard
@@ -158,6 +164,8 @@ export class Callee {
 
   /** Serves one peer's lane until it closes; closing it cancels every task that the peer asked for. */
   acceptLane(wire: Wire, peer: string): void {
+    const refusal = this.#refusalOf?.(peer)
+    if (refusal !== undefined) return refuseLane(wire, refusal)
     this.#evictOldestLane(peer)
     const lanes = this.#lanes.get(peer) ?? new Set()
     this.#lanes.set(peer, lanes)

@@ -441,6 +441,18 @@ export class ServedLane {
   }
 }
 
+/** Answers a lane with a reason, and serves none of its requests. */
+export function refuseLane(wire: Wire, why: string): void {
+  const frames = new FrameStream(wire, {
+    maxHeapBytes: MAX_FIELDS_BYTES,
+    onBytes: () => true,
+    onFrame() {},
+    onClose() {},
+  })
+  frames.sendControl([REFUSAL, 0, why])
+  frames.close()
+}
+
 /** Turns a thenable into a promise. A lazy one, such as a query, then begins in the current context. */
 function adoptThenable(value: unknown): unknown {
   return isThenable(value) ? Promise.resolve(value) : value

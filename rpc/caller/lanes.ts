@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
+import type { ActorRef } from '../../node/errors/errors.ts'
 import type { CallingNetwork } from '../../node/network/network.ts'
 import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
@@ -30,6 +31,8 @@ export interface LanesOptions {
 
 /** The lanes of this process: one to each actor that it calls, opened at the first call. */
 export class Lanes {
+  /** Called when a peer's release is below the floor. A guest unsets it, because its lane leads to a gateway. */
+  onTooOld: ((peer: ActorRef) => void) | undefined = () => {}
   readonly #options: LanesOptions
   readonly #lanes = new Map<string, Lane>()
   /** Replaced lanes that still have calls. */
@@ -142,6 +145,7 @@ export class Lanes {
       builtins,
       isStopping: exitReports.isStopping(id),
       onStopping: () => exitReports.noteStopping(id),
+      onTooOld: this.onTooOld,
       onClose: async () => {
         this.#forget(lane)
         return await exitReports.of(id)

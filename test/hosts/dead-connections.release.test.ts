@@ -6,7 +6,6 @@ import { CONNECTION_CHECK_MS } from '../../node/network/connections/connection-m
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
-import { releasedBuild } from '../support/released.ts'
 import { forgetConnections, openPorts } from './support/firewall.ts'
 import type { Machines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
@@ -43,13 +42,12 @@ async function startTrees(machines: Machines, serverBuild?: string): Promise<Tre
 describe.skipIf(reason !== undefined)(`calls through a firewall${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft()
 
-  test.for(['this build', 'a released build'])(
-    'fail when it forgets a connection to a child of %s, and the next ones get through',
+  test(
+    'fail when it forgets a connection to a child, and the next ones get through',
     { timeout: deadline(400_000) },
-    async (build, { skip }) => {
-      const serverBuild = build === 'this build' ? undefined : await releasedBuild('0.2.0')
+    async ({ skip }) => {
       using machines = firewalledHosts(skip)
-      const { server, client } = await startTrees(machines, serverBuild)
+      const { server, client } = await startTrees(machines)
       const waiting = client.call('near', 'outcomeOf', 'far', HOUR_MS)
       await eventually('the call runs', async () => (await server.call('far', 'naps')) === 1)
       // The roots keep their connection, so discovery notices nothing.
@@ -58,8 +56,7 @@ describe.skipIf(reason !== undefined)(`calls through a firewall${reason === unde
       // Large arguments wait for their stream to open, so the late call cannot have started.
       expect(await Promise.all([waiting, late])).toEqual(['may have run', 'not sent'])
       expect(await client.call('near', 'outcomeOf', 'far')).toBe('answered')
-      if (serverBuild === undefined)
-        await eventually('the callee has cancelled', async () => (await server.call('far', 'naps')) === 0, VERDICT_MS)
+      await eventually('the callee has cancelled', async () => (await server.call('far', 'naps')) === 0, VERDICT_MS)
     },
   )
 
@@ -98,10 +95,9 @@ describe.skipIf(reason !== undefined)(`calls through a firewall${reason === unde
     expect(new Set(await calls)).toEqual(new Set(['answered']))
   })
 
-  test('carry large values over a slow link to a released build', async ({ skip }) => {
-    const build = await releasedBuild('0.2.0')
+  test('carry large values over a slow link', async ({ skip }) => {
     using machines = firewalledHosts(skip)
-    const { client } = await startTrees(machines, build)
+    const { client } = await startTrees(machines)
     const two = machines.hosts[1]!
     const [ip = '', ...inHost] = two.command
     // Only the open connection is slow, so the callee would answer at once over a new one.

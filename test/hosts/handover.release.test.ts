@@ -16,14 +16,13 @@ import {
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
 import type { Program } from '../support/program.ts'
-import { releasedFixture } from '../support/released.ts'
+import { lastReleaseFixture } from '../support/last-release.ts'
 import { closePorts, openOnly, resetConnections } from './support/firewall.ts'
 import { type Machines, startMachines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 
 /** Longer than a verdict takes in the profile `lan`. */
 const VERDICT_MS = 12_000
-const AWAIT_RELAY = new URL('fixtures/handover/await-relay.ts', import.meta.url)
 
 expectNothingLeft()
 
@@ -36,7 +35,7 @@ function starterOn(machines: Machines): (host: Host, file: URL | string, options
 
 test
   .skipIf(whyNoNetwork() !== undefined)
-  .each(['open ports', 'one open port', 'an announced address', 'relayed peers', 'peers of 0.6.0'])(
+  .each(['open ports', 'one open port', 'an announced address', 'relayed peers', 'peers of the last release'])(
   'with %s, other hosts keep and reach a draining tree whose port the next version has, also after lost connections',
   { timeout: deadline(120_000) },
   async (setting) => {
@@ -52,7 +51,7 @@ test
       ...(isRelayed && { relay: 'offer' }),
     }
     const peer: MeshOptions = { join, ...(isRelayed && { relay: 'use' }) }
-    const readerFile = setting === 'peers of 0.6.0' ? await releasedFixture(READER, '0.6.0', ['jobs.ts']) : READER
+    const readerFile = setting === 'peers of the last release' ? await lastReleaseFixture(READER, ['jobs.ts']) : READER
     if (setting === 'one open port') openOnly(one, 4001)
 
     const old = await start(one, SHOP, shop)
@@ -75,7 +74,7 @@ test
 )
 
 test.skipIf(whyNoNetwork() !== undefined).each(['runs', 'announces the same address', 'was killed and replaced'])(
-  'behind rejecting firewalls, peers of 0.6.0 keep and reach a draining tree whose next version %s',
+  'behind rejecting firewalls, peers keep and reach a draining tree whose next version %s',
   { timeout: deadline(120_000) },
   async (setting) => {
     using machines = startMachines(3)
@@ -99,13 +98,7 @@ test.skipIf(whyNoNetwork() !== undefined).each(['runs', 'announces the same addr
     }
     const next = await start(one, SHOP, shop)
     await next.waitForLine('serving')
-    // A peer of 0.6.0 finds no route by itself, so its calls fail until the old tree has published its reservations.
-    const waiter = await start(one, AWAIT_RELAY, {})
-    expect(await waiter.waitForExit(30_000)).toEqual({ code: 0, signal: null })
-    const readers = [
-      await start(two, READER, { join }),
-      await start(three, await releasedFixture(READER, '0.6.0', ['jobs.ts']), { join }),
-    ]
+    const readers = [await start(two, READER, { join }), await start(three, READER, { join })]
     for (const reader of readers) await untilLines(reader, 'reads', 4)
     using _reset = resetConnections(machines.network.router, one)
     await delay(VERDICT_MS)

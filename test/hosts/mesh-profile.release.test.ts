@@ -1,14 +1,11 @@
 import { randomBytes } from 'node:crypto'
-import { join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
 import { INSTALL_MS } from '../support/installed.ts'
-import { ROOT_IS_UP } from '../support/lines.ts'
 import { startPostgres, whyNoPostgres } from '../support/postgres.ts'
-import { type Program, startProgram } from '../support/program.ts'
-import { ALL_RELEASES, releasedBuild } from '../support/released.ts'
+import type { Program } from '../support/program.ts'
 import {
   entitiesFailure,
   expectWorkerOutlastsHiccup,
@@ -30,11 +27,6 @@ async function joinLaptop(machines: Machines): Promise<void> {
   await machines.greenroom(laptop, 'join', await machines.greenroom(server, 'invite', ...mesh))
 }
 
-async function startReleased(machines: Machines, host: Host, build: string, ...args: string[]): Promise<Program> {
-  const options = { args, command: host.command, env: machines.env(host), fromModules: true }
-  return await startProgram(join(build, 'cli/index.ts'), options)
-}
-
 async function stop(program: Program): Promise<void> {
   program.kill('SIGTERM')
   await program.waitForExit()
@@ -49,25 +41,6 @@ describe.skipIf(reason !== undefined)(`a laptop without a profile${reason === un
     await joinLaptop(machines)
     await expectWorkerOutlastsHiccup(machines, 'lan')
   })
-
-  test.each(ALL_RELEASES)(
-    'takes the profile of a host of %s, after joining under that release',
-    async (release) => {
-      const build = await releasedBuild(release)
-      using machines = startMachines(2)
-      const [server, laptop] = machines.hosts as [Host, Host]
-      const up = await startReleased(machines, server, build, 'up', ...mesh, '--profile', 'wan')
-      await up.waitForLine(ROOT_IS_UP, 30_000)
-      const invitation = await machines.greenroom(server, 'invite', ...mesh)
-      const joining = await startReleased(machines, laptop, build, 'join', invitation)
-      expect(await joining.waitForExit(30_000)).toMatchObject({ code: 0 })
-      expect(await profileOn(machines, laptop)).toBe('wan')
-      // The release still opens the files.
-      const listing = await startReleased(machines, laptop, build, 'members', ...mesh)
-      expect(await listing.waitForExit(30_000)).toMatchObject({ code: 0 })
-    },
-    INSTALL_MS + 60_000,
-  )
 
   test('takes the profile of a root at an address, and keeps it when it only remembers that root', async () => {
     using machines = startMachines(2)
@@ -114,10 +87,9 @@ describe.skipIf(reason !== undefined)(`a laptop without a profile${reason === un
     deadline(120_000),
   )
 
-  test.skipIf(whyNoPostgres()).each([undefined, '0.3.0'] as const)(
-    "names the mesh's database without its password, and warns of a file of its own, with members of %s",
-    async (release) => {
-      const build = release && (await releasedBuild(release))
+  test.skipIf(whyNoPostgres())(
+    "names the mesh's database without its password, and warns of a file of its own",
+    async () => {
       using machines = startMachines(2)
       const [server, laptop] = machines.hosts as [Host, Host]
       await using postgres = await startPostgres({
@@ -128,14 +100,14 @@ describe.skipIf(reason !== undefined)(`a laptop without a profile${reason === un
       const url = new URL(postgres.url)
       await startUp(machines, server)
       await joinLaptop(machines)
-      const member = await serveEntities(machines, server, url.href, build)
+      const member = await serveEntities(machines, server, url.href)
       const named = `keeps its entities in postgres://${url.username}@${url.host}${url.pathname}`
       await eventually('it is named', async () => (await entitiesFailure(machines, laptop)).includes(named), 20_000)
       expect(await entitiesFailure(machines, laptop, 'show', 'ledger', 'a', '--json')).not.toContain(url.password)
 
       await stop(member)
       await machines.greenroom(laptop, 'entities', 'migrate', '--create', ...mesh)
-      await serveEntities(machines, server, url.href, build)
+      await serveEntities(machines, server, url.href)
       const isWarned = async (): Promise<boolean> => {
         const listing = await machines.start(laptop, 'cli/index.ts', { args: ['entities', ...mesh] })
         expect(await listing.waitForExit(20_000)).toMatchObject({ code: 0 })

@@ -4,7 +4,6 @@ import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
-import { oldestAndNewest, releasedBuild, releasesBefore } from '../support/released.ts'
 import { block, closePorts, openOnly, translate } from './support/firewall.ts'
 import { startMachines } from './support/machines.ts'
 import { expectCalls, expectRoute, joinWithChild } from './support/neighbours.ts'
@@ -243,24 +242,6 @@ describe.skipIf(reason !== undefined)(
         expect(await a.call('a', 'knows', 'b')).toBe(false)
         expect(await a.call('a', 'suspects')).toEqual([])
         expect([await a.call('a', 'verdicts'), await b.call('b', 'verdicts')]).toEqual([0, 0])
-      },
-    )
-
-    test.for(oldestAndNewest(releasesBefore('0.7.0')))(
-      'names a peer of %s that has to be upgraded',
-      async (release) => {
-        const build = await releasedBuild(release)
-        using machines = startMachines(4)
-        const [hub, one, two, three] = machines.hosts as [Host, Host, Host, Host]
-        machines.network.split([one], [two, three])
-        await startUp(machines, hub, '--relay', 'offer')
-        const a = await joinWithChild(machines, one, hub, { name: 'a' })
-        await joinWithChild(machines, two, hub, { name: 'old', profile: 'lan' }, build)
-        await joinWithChild(machines, three, hub, { name: 'using', profile: 'lan', relay: 'use' }, build)
-        expect(await a.call('a', 'tryCall', 'old')).toMatch(/no route to old .*before 0.7.0.*relay: 'use': upgrade old/)
-        expect(await a.call('a', 'tryCall', 'old-child')).toMatch(/no route to old-child .*before 0.7.0/)
-        await expectCalls(a, 'a', 'using')
-        expect(await a.call('a', 'verdicts')).toBe(0)
       },
     )
 

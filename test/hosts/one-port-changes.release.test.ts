@@ -3,7 +3,6 @@ import { describe, expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
-import { releasedBuild } from '../support/released.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 import { firewalledHosts, freeze, PORT, type Root, startRoot, startUp } from './support/routes.ts'
 
@@ -127,32 +126,5 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     await using _ = await startUp(machines, one)
     await eventually('the child is reachable again', async () => (await client.call('child', 'pid')) === child)
     for (const root of [client, program]) await root.stop()
-  })
-
-  test('relays to and from the first release', async ({ skip }) => {
-    const build = await releasedBuild()
-    using machines = firewalledHosts(skip)
-    const [one, two] = machines.hosts as [Host, Host]
-    const released = await startRoot(
-      machines,
-      one,
-      { name: 'released', ...OPEN, listen: [`/ip4/0.0.0.0/tcp/${PORT}`] },
-      build,
-    )
-    const oldChild = await released.spawn('released', 'old-child')
-    const client = await startRoot(machines, two, { ...clientOf(one), ...OPEN })
-    const newChild = await client.spawn('client', 'new-child')
-    expect(await client.call('old-child', 'pid')).toBe(oldChild)
-    expect(await routes(client, 'old-child')).toEqual(['relayed'])
-    expect(await released.call('old-child', 'pidOf', 'new-child')).toBe(newChild)
-    expect(await client.call('new-child', 'routesTo', 'old-child')).toEqual(['relayed'])
-    await client.stop()
-
-    await using _ = await startUp(machines, two)
-    const program = await startRoot(machines, two, { name: 'program' })
-    expect(await released.call('old-child', 'pidOf', 'program')).toBe(program.program.pid)
-    const neighbour = await startRoot(machines, two, { name: 'neighbour' }, build)
-    await eventually('it knows the resident root', () => neighbour.call('neighbour', 'knows', `up${two.number}`))
-    for (const root of [neighbour, program, released]) await root.stop()
   })
 })

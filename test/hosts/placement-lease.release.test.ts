@@ -11,7 +11,7 @@ import { deadline } from '../support/headroom.ts'
 import { checkout, INSTALL_MS } from '../support/installed.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import { type Program, startProgram } from '../support/program.ts'
-import { type Release, releasedBuild } from '../support/released.ts'
+import { lastReleaseBuild } from '../support/last-release.ts'
 import { type Machines, startMachines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 
@@ -19,8 +19,7 @@ const reason = whyNoNetwork()
 
 interface Side {
   readonly profile: ProfileName
-  /** Default this checkout. */
-  readonly release?: Release
+  readonly isLastRelease?: boolean
 }
 
 interface Placement extends AsyncDisposable {
@@ -33,7 +32,7 @@ interface Placement extends AsyncDisposable {
   ended(): Promise<string>
 }
 
-const buildOf = async ({ release }: Side): Promise<string> => (release ? await releasedBuild(release) : checkout)
+const buildOf = async (side: Side): Promise<string> => (side.isLastRelease ? await lastReleaseBuild() : checkout)
 
 /** The second machine hosts an actor for the first. */
 async function place(machines: Machines, ofOwner: Side, ofHost: Side, owner = 'root'): Promise<Placement> {
@@ -93,8 +92,7 @@ describe.skipIf(reason !== undefined)(`the lease of a placed actor${reason === u
     [{ profile: 'lan' }, { profile: 'lan' }],
     [{ profile: 'loopback' }, { profile: 'wan' }],
     [{ profile: 'wan' }, { profile: 'loopback' }],
-    [{ profile: 'loopback' }, { profile: 'wan', release: '0.1.0' }],
-    [{ profile: 'lan' }, { profile: 'wan', release: '0.2.0' }],
+    [{ profile: 'lan' }, { profile: 'wan', isLastRelease: true }],
   ])(
     'outlasts the actor behind a firewall that rejects: owner %j, host %j',
     { timeout: INSTALL_MS },
@@ -108,12 +106,12 @@ describe.skipIf(reason !== undefined)(`the lease of a placed actor${reason === u
     },
   )
 
-  test.for(['0.1.0', '0.2.0'] as const)(
-    "is as long as an owner of %s asks, although the host's profile is slower",
+  test(
+    "is as long as an owner of the last release asks, although the host's profile is slower",
     { timeout: INSTALL_MS },
-    async (release) => {
+    async () => {
       using machines = startMachines(2)
-      await using placement = await place(machines, { profile: 'loopback', release }, { profile: 'wan' })
+      await using placement = await place(machines, { profile: 'loopback', isLastRelease: true }, { profile: 'wan' })
       machines.network.split([machines.hosts[0]!], [machines.hosts[1]!])
       expect(await placement.ended()).toMatch(/the actor is gone: ActorDied/)
     },

@@ -13,7 +13,7 @@ describe.skipIf(whyNoNetwork() !== undefined)(
   { timeout: deadline(60_000) },
   () => {
     test('a host that restarts becomes the arbiter of programs without a port', async ({ skip }) => {
-      await restartHost(undefined, skip)
+      await restartHost(false, skip)
     })
 
     test('a claim without a route fails or warns, and names both ends', async ({ skip }) => {

@@ -5,14 +5,12 @@ import { WEBSOCKET_PING_MS } from '../../node/network/transports/websocket-pings
 import { hasLibnng, startForwarder } from '../node/network/transports/support/forwarder.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
-import { execute, INSTALL_MS } from '../support/installed.ts'
+import { execute } from '../support/installed.ts'
 import { nginxExample, startNginx } from '../support/nginx.ts'
-import { QUIET } from '../support/quiet.ts'
-import { releasedBuild } from '../support/released.ts'
 import { hasTools, type Tool } from '../support/tool.ts'
 import { type Machines, startMachines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
-import { firewalledHosts, GRACE_MS, mesh, PORT, startRoot, startUp } from './support/routes.ts'
+import { firewalledHosts, GRACE_MS, mesh, startRoot, startUp } from './support/routes.ts'
 
 const reason = whyNoNetwork()
 const PROXY_TIMEOUT_MS = WEBSOCKET_PING_MS + 1_000
@@ -91,23 +89,4 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
     }
     await server.stop()
   })
-
-  test(
-    'the first release calls actors whose records also have WebSocket and nanomsg addresses',
-    async ({ skip }) => {
-      const released = await releasedBuild()
-      using machines = firewalledHosts(skip)
-      const [one, two] = machines.hosts as [Host, Host]
-      const listen = ['ws://:4002', 'sp+tcp://:4003', `sp+ipc://${machines.directory}/sp`, `:${PORT}`]
-      const server = await startRoot(machines, one, { name: 'server', listen, profile: 'lan' })
-      const child = await server.spawn('server', 'child', { graceMs: GRACE_MS })
-      const addresses = await server.call('server', 'addresses')
-      const old = await startRoot(machines, two, { name: 'old', join: addresses, profile: 'lan' }, released)
-      expect([await old.call('server', 'pid'), await old.call('child', 'pid')]).toEqual([server.program.pid, child])
-      await old.stop()
-      await server.stop()
-      expect([...server.program.stderr, ...old.program.stderr]).toEqual(QUIET)
-    },
-    INSTALL_MS,
-  )
 })

@@ -40,7 +40,7 @@ export class SimulatedActor {
   readonly inc: number
   readonly place: Place
   readonly core: CoreState
-  /** Whether it runs the core of a release. */
+  /** Whether it runs the core of the last release. */
   readonly isOlder: boolean
   /** Whether its address is a relayed one, so that it has no port. */
   readonly isRelayed: boolean
@@ -82,8 +82,8 @@ export class SimulatedActor {
   }
 
   /** The profile that its record names. */
-  get profile(): ProfileName | undefined {
-    return this.isOlder ? undefined : this.core.profile.name
+  get profile(): ProfileName {
+    return this.core.profile.name
   }
 
   /** What the process reads from a clock that never goes back, when `now` is the virtual time. */

@@ -225,7 +225,14 @@ test('an arbiter that has a claim waiting does not extend the lease that its pre
   const { token } = former.core.election.leadership!
   const { claims } = holder.core
   const reply = (round: number, term: number, answer: Answer): void => {
-    const head = { type: 'granted', actor: holder.id, life: claims.life, round } as const
+    const head = {
+      type: 'granted',
+      actor: holder.id,
+      life: claims.life,
+      round,
+      profile: holder.profile,
+      missing: null,
+    } as const
     const message = { ...head, arbiter: { ...token, term }, answers: [answer] }
     simulation.give(holder, { type: 'message', from: former.id, via: 'stream', message })
   }
@@ -234,7 +241,7 @@ test('an arbiter that has a claim waiting does not extend the lease that its pre
   const { round } = claims
   simulation.clock.runUntil(simulation.now + claimRenew + 100)
   // Both replies are late, so the second renewal did not name the grant.
-  reply(round, token.term, { id: 1, outcome: 'held', fence: { ...token, serial: 1 } })
+  reply(round, token.term, { id: 1, outcome: 'held', fence: { ...token, serial: 1, offset: 0 } })
   reply(claims.round, token.term + 1, { id: 1, outcome: 'waits', holder: null })
   expect(isHeld(holder, 1, simulation)).toBe(true)
   simulation.clock.runUntil(simulation.now + claimLease - claimRenew)

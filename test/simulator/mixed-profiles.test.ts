@@ -92,6 +92,6 @@ test('the grace period counts a voter that was declared dead before the election
   const message = { type: 'facts', facts: [{ kind: 'end', end }], claim: null } as const
   simulation.give(candidate, { type: 'message', from: arbiter.id, via: 'gossip', message })
   pass(250)
-  const { openAt, began } = candidate.core.claims.table!
-  expect(openAt - began.at).toBeCloseTo(profiles.wan.lease + profiles.wan.claimLease)
+  const { openAt, clearAt } = candidate.core.claims.table!
+  expect(openAt - clearAt).toBeCloseTo(profiles.wan.claimLease)
 })

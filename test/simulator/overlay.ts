@@ -106,7 +106,7 @@ export class Overlay {
       this.#events.whenAwake(to, () => {
         if (flight.seen.has(to.index)) return
         flight.seen.add(to.index)
-        if (!to.isOlder && repeatsDeaths(to.core, flight.message)) return
+        if (repeatsDeaths(to.core, flight.message)) return
         for (const next of to.links.values()) if (next.meshed && next !== link) this.#pass(flight, next, to)
         this.#events.onMessage(to, from, flight.message)
       })
@@ -151,8 +151,8 @@ export class Overlay {
   }
 }
 
-function degreesFor({ isOlder, core }: SimulatedActor) {
-  return GOSSIP_DEGREES[!isOlder && core.registry.rootCount > MAX_DENSE_GOSSIP_ROOTS ? 'sparse' : 'dense']
+function degreesFor({ core }: SimulatedActor) {
+  return GOSSIP_DEGREES[core.registry.rootCount > MAX_DENSE_GOSSIP_ROOTS ? 'sparse' : 'dense']
 }
 
 function degreeOf(actor: SimulatedActor): number {

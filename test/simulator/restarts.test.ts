@@ -68,8 +68,8 @@ describe('fencing tokens rise', () => {
     const next = simulation.startRoot('next')
     pass(simulation, SETTLING)
     simulation.give(odd, { type: 'leave' })
-    const ofOlderRelease = fencingToken({ term: 2 ** 30, inc: 2 ** 47, peerId: 'z', serial: 9 })
-    expectRising(ofOlderRelease, before, tokenOf(simulation, next))
+    const withoutOffset = fencingToken({ term: 2 ** 30, inc: 2 ** 47, peerId: 'z', serial: 9, offset: 0 })
+    expectRising(withoutOffset, before, tokenOf(simulation, next))
   })
 
   test('when declared electors restart with their files and a clock that was set back', () => {

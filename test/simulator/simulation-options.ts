@@ -41,8 +41,8 @@ export interface SimulationOptions {
   readonly traced?: boolean
   readonly laws?: readonly LawFamily[]
   readonly core?: CoreUnderTest
-  /** A release whose core runs in about half of the trees, chosen by the root's name. They have one profile. */
-  readonly older?: { readonly core: CoreUnderTest; readonly profile: ProfileName }
+  /** The last release's core, which runs in about half of the trees, chosen by the root's name. */
+  readonly older?: CoreUnderTest
 }
 
 /** How a root starts. */

@@ -10,7 +10,7 @@ import * as discoveryState from '../../discovery/core/state/state.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import type { Profile } from '../../discovery/records/profile.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
-import { otherEnd, SimulatedActor } from './actor.ts'
+import { SimulatedActor } from './actor.ts'
 import type { Link, Place } from './actor.ts'
 import { Connections } from './connections.ts'
 import { Disks } from './disks.ts'
@@ -264,9 +264,6 @@ export class Simulation implements World {
       case 'drop':
         this.#connections.hangUp(actor, effect.peerId)
         return
-      case 'askProfile':
-        this.#askProfile(actor, effect.root)
-        return
       case 'emit':
         this.#onEvent(actor, effect.event)
     }
@@ -335,14 +332,6 @@ export class Simulation implements World {
     )
   }
 
-  #askProfile(actor: SimulatedActor, { peerId, inc }: ActorRecord): void {
-    const link = actor.links.get(peerId)
-    if (link === undefined) return
-    const asked = otherEnd(link, actor)
-    const answer = (): void => this.give(actor, { type: 'profile', peerId, inc, profile: asked.core.profile.name })
-    this.network.carry(link, actor, () => this.network.carry(link, asked, answer))
-  }
-
   #arrived<M extends Message>(message: M): M {
     return this.#options.wire === false ? message : overTheWire(message)
   }
@@ -371,8 +360,8 @@ export class Simulation implements World {
     const name = start.name ?? this.#actors.get(id)?.name ?? `name of ${id}`
     const { older } = this.#options
     const isOlder = parent?.isOlder ?? (older !== undefined && (hashText(name) & 64) === 0)
-    const chosen = isOlder ? older?.profile : start.profile
-    const profile = parent?.core.profile ?? (chosen === undefined ? this.#profileOf(name) : profiles[chosen])
+    const profile =
+      parent?.core.profile ?? (start.profile === undefined ? this.#profileOf(name) : profiles[start.profile])
     const actor = new SimulatedActor({
       id,
       name,
@@ -393,7 +382,7 @@ export class Simulation implements World {
   }
 
   #coreOf(isOlder: boolean): CoreUnderTest {
-    return (isOlder ? this.#options.older?.core : undefined) ?? this.#core
+    return (isOlder ? this.#options.older : undefined) ?? this.#core
   }
 
   #profileOf(name: string): Profile {

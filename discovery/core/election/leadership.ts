@@ -3,7 +3,7 @@ import { shortestProfileWith } from '../state/peer-profiles.ts'
 import { holderOf, ownSeat, seatOf } from '../state/electorate.ts'
 import type { Heartbeat } from '../state/election-messages.ts'
 import type { Candidacy, Leadership } from '../state/election-state.ts'
-import { setTimer, setTimerBy, ownRecord, send, type CoreState, type Turn } from '../state/state.ts'
+import { setTimer, setTimerBy, ownRecord, send, type CoreState, type Step } from '../state/state.ts'
 import { majority, type Token } from '../state/token.ts'
 import { sameStrings } from '../registry/version.ts'
 
@@ -23,12 +23,12 @@ export const CLOCK_MARGIN = 0.01
 
 /** Starts leading. Votes count as acknowledgements from the time that they were requested. */
 export function beginLeadership(
-  turn: Turn,
+  step: Step,
   token: Token,
   { committee, granted, sentAt, longest, offset }: Candidacy,
   former: Leadership['former'],
 ): Leadership {
-  const { state } = turn
+  const { state } = step
   const leadership: Leadership = {
     token,
     offset,
@@ -43,74 +43,74 @@ export function beginLeadership(
     longest,
     former,
   }
-  sendHeartbeat(turn, leadership)
+  sendHeartbeat(step, leadership)
   return leadership
 }
 
 /** Sends a heartbeat to the committee and schedules the next. */
-export function sendHeartbeat(turn: Turn, leadership: Leadership): void {
-  const { state, now } = turn
+export function sendHeartbeat(step: Step, leadership: Leadership): void {
+  const { state, now } = step
   leadership.heartbeat++
   leadership.sentAt.set(leadership.heartbeat, now)
   leadership.sentAt.delete(leadership.heartbeat - state.limits.heartbeats)
   const own = ownRecord(state).peerId
   const members = peersOf(state, membersOf(leadership))
   const beat = { type: 'beat', token: leadership.token, beat: leadership.heartbeat, ...sideOf(state) } as const
-  for (const to of members) if (to !== own) send(turn, to, beat)
+  for (const to of members) if (to !== own) send(step, to, beat)
   leadership.shortest = shortestProfileWith(state, members)
-  measureLease(turn, leadership)
-  setTimer(turn, 'beat', now + leadership.shortest.heartbeat)
+  measureLease(step, leadership)
+  setTimer(step, 'beat', now + leadership.shortest.heartbeat)
 }
 
-export function onAcknowledged(turn: Turn, leadership: Leadership, from: string, beat: number): void {
+export function onAcknowledged(step: Step, leadership: Leadership, from: string, beat: number): void {
   const sentAt = leadership.sentAt.get(beat)
-  const member = seatOf(turn.state, [...membersOf(leadership)], from)
-  if (member === undefined) turn.state.counters.foreignVotes++
+  const member = seatOf(step.state, [...membersOf(leadership)], from)
+  if (member === undefined) step.state.counters.foreignVotes++
   if (sentAt === undefined || member === undefined) return
   const latest = Math.max(sentAt, leadership.acked.get(member)?.sentAt ?? sentAt)
-  leadership.acked.set(member, { sentAt: latest, profile: profileWith(turn.state, member) })
-  confirm(turn, leadership)
-  measureLease(turn, leadership)
+  leadership.acked.set(member, { sentAt: latest, profile: profileWith(step.state, member) })
+  confirm(step, leadership)
+  measureLease(step, leadership)
 }
 
 /** Handles a change of committee. */
-export function reviewCommittee(turn: Turn, leadership: Leadership, committee: readonly string[]): void {
+export function reviewCommittee(step: Step, leadership: Leadership, committee: readonly string[]): void {
   if (sameStrings(committee, leadership.committee)) {
     leadership.pending = undefined
     leadership.unsettledSince = undefined
   } else if (leadership.pending === undefined || !sameStrings(committee, leadership.pending.committee)) {
-    leadership.pending = { committee, since: turn.now }
-    leadership.unsettledSince ??= turn.now
-    confirm(turn, leadership)
-    sendHeartbeat(turn, leadership)
+    leadership.pending = { committee, since: step.now }
+    leadership.unsettledSince ??= step.now
+    confirm(step, leadership)
+    sendHeartbeat(step, leadership)
   }
   const members = membersOf(leadership)
   for (const member of leadership.acked.keys()) if (!members.has(member)) leadership.acked.delete(member)
-  measureLease(turn, leadership)
+  measureLease(step, leadership)
 }
 
-function confirm(turn: Turn, leadership: Leadership): void {
+function confirm(step: Step, leadership: Leadership): void {
   const { pending } = leadership
   if (pending === undefined) return
-  const own = ownSeat(turn.state)
+  const own = ownSeat(step.state)
   let agreed = 0
   for (const member of pending.committee) {
     if (member === own || (leadership.acked.get(member)?.sentAt ?? -Infinity) >= pending.since) agreed++
   }
-  if (agreed < majority(pending.committee.length) || mayStillLead(turn, leadership.former, pending.committee)) return
+  if (agreed < majority(pending.committee.length) || mayStillLead(step, leadership.former, pending.committee)) return
   leadership.committee = pending.committee
   leadership.pending = undefined
   leadership.unsettledSince = undefined
 }
 
 /** Whether the previous arbiter is back in the committee and its lease may still be valid. */
-function mayStillLead({ now }: Turn, former: Leadership['former'], committee: readonly string[]): boolean {
+function mayStillLead({ now }: Step, former: Leadership['former'], committee: readonly string[]): boolean {
   return former !== undefined && now < former.until && committee.includes(former.peerId)
 }
 
 /** The lease lasts while a majority, including the arbiter, is bound by its promises. */
-function measureLease(turn: Turn, leadership: Leadership): void {
-  const { state, now } = turn
+function measureLease(step: Step, leadership: Leadership): void {
+  const { state, now } = step
   const { lease } = state.profile
   const own = ownSeat(state)
   const endOf = (sentAt: number, profile: Profile): number => sentAt + profile.lease * (1 - CLOCK_MARGIN)
@@ -126,7 +126,7 @@ function measureLease(turn: Turn, leadership: Leadership): void {
   const decisive = ends[majority(leadership.committee.length) - 1] ?? -Infinity
   const leaseUntil = Math.min(decisive, endOf((leadership.unsettledSince ?? Infinity) + lease, state.profile))
   leadership.leaseUntil = leaseUntil
-  if (now < leaseUntil) setTimerBy(turn, 'lease', leaseUntil)
+  if (now < leaseUntil) setTimerBy(step, 'lease', leaseUntil)
 }
 
 function profileWith(state: CoreState, seat: string): Profile {

@@ -1,7 +1,7 @@
 import { noteMissing } from '../leases/missing-roots.ts'
 import type { Change } from '../registry/change.ts'
 import { enqueueLeaderClaim } from '../state/outbox.ts'
-import { ownRecord, type CoreState, type Turn } from '../state/state.ts'
+import { ownRecord, type CoreState, type Step } from '../state/state.ts'
 import type { LeaderClaim, Standing } from '../state/token.ts'
 
 /*
@@ -13,41 +13,41 @@ import type { LeaderClaim, Standing } from '../state/token.ts'
 const republishThreshold = 1 / 8
 
 /** Updates the view after each change to a root. */
-export function noteRoot(turn: Turn, change: Change): void {
-  const { state, now } = turn
+export function noteRoot(step: Step, change: Change): void {
+  const { state, now } = step
   const { view } = state.election
   const visible = state.registry.rootCount
-  noteMissing(turn, change)
+  noteMissing(step, change)
   if (change.type !== 'down') view.stable = Math.max(view.stable, visible)
   else if (change.why === 'dead') view.lostAt = now
   else view.stable = Math.max(visible, view.stable - 1)
-  slide(turn)
+  slide(step)
 }
 
 /** Roots that have been on this side of the mesh for at least two leases. */
-function weigh(turn: Turn): number {
-  slide(turn)
-  const { least, leastBefore } = turn.state.election.view
+function weigh(step: Step): number {
+  slide(step)
+  const { least, leastBefore } = step.state.election.view
   return Math.min(least, leastBefore)
 }
 
 /** A new arbiter's standing; none in a declared electorate. */
-export function firstStanding(turn: Turn): { standing?: Standing } {
-  if (turn.state.quorum !== undefined) return {}
-  return { standing: { rev: 0, weight: weigh(turn), provisional: isProvisional(turn) } }
+export function firstStanding(step: Step): { standing?: Standing } {
+  if (step.state.quorum !== undefined) return {}
+  return { standing: { rev: 0, weight: weigh(step), provisional: isProvisional(step) } }
 }
 
 /** Republishes the arbiter's standing if it changed. */
-export function reviewStanding(turn: Turn, mayWeigh: boolean): void {
-  const { state } = turn
+export function reviewStanding(step: Step, mayWeigh: boolean): void {
+  const { state } = step
   const { claim } = state.election
   if (claim?.standing === undefined || !claim.held || claim.token.peerId !== ownRecord(state).peerId) return
   const { rev, weight: before, provisional: wasProvisional } = claim.standing
-  const provisional = isProvisional(turn)
-  const weight = mayWeigh ? weigh(turn) : before
+  const provisional = isProvisional(step)
+  const weight = mayWeigh ? weigh(step) : before
   if (provisional === wasProvisional && Math.abs(weight - before) <= before * republishThreshold) return
   state.election.claim = { ...claim, standing: { rev: rev + 1, weight, provisional } }
-  enqueueLeaderClaim(turn, 'mesh')
+  enqueueLeaderClaim(step, 'mesh')
 }
 
 /** Whether our arbiter's side has more roots than theirs. */
@@ -56,7 +56,7 @@ export function outweighs(ours: LeaderClaim, theirs: LeaderClaim): boolean {
 }
 
 /** Whether fewer than half of the last stable view's roots remain. */
-function isProvisional({ state, now }: Turn): boolean {
+function isProvisional({ state, now }: Step): boolean {
   const { view } = state.election
   const visible = state.registry.rootCount
   // Roots lost this long ago are not expected back.
@@ -65,7 +65,7 @@ function isProvisional({ state, now }: Turn): boolean {
 }
 
 /** Tracks the minimum over two windows of two leases each, so growth counts late and shrinkage at once. */
-function slide({ state, now }: Turn): void {
+function slide({ state, now }: Step): void {
   const { view } = state.election
   const span = 2 * state.profile.lease
   const visible = state.registry.rootCount

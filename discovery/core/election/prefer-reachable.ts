@@ -3,12 +3,12 @@ import { isExternalAddress, isRelayed } from '../../../node/network/connections/
 import type { ActorRecord } from '../../records/record.ts'
 import type { Leadership } from '../state/election-state.ts'
 import { holderOf, ownSeat } from '../state/electorate.ts'
-import { ownRecord, type CoreState, type Turn } from '../state/state.ts'
+import { ownRecord, type CoreState, type Step } from '../state/state.ts'
 
 /*
  * Every claimant needs a route to the arbiter. So a root without a port gives way to a committee member on another
  * machine that has one: it stands later, and hands over if it is the arbiter. A root with a port never gives way, so the
- * role does not move back. The committee and the votes stay as they are, so older releases take part unchanged.
+ * role does not move back. The committee and the votes stay as they are.
  */
 
 /** The number of head starts that this root gives to others before it stands. */
@@ -21,7 +21,7 @@ export function rankOf(state: CoreState, committee: readonly string[]): number {
 }
 
 /** The root that this arbiter should hand over to now, if any. */
-export function reachableSuccessor({ state, now }: Turn, leadership: Leadership): string | undefined {
+export function reachableSuccessor({ state, now }: Step, leadership: Leadership): string | undefined {
   const { election, claims, profile } = state
   // Before that, the successor would have to begin the grace period anew.
   const knowsAllHolders = claims.table !== undefined && now >= Math.max(claims.table.openAt, claims.table.clearAt)

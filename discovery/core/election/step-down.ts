@@ -3,47 +3,47 @@ import { sendClaimHandover } from '../leases/claim-table.ts'
 import { committeeOf, electorateOfClaims, holderOf, ownSeat } from '../state/electorate.ts'
 import type { Leadership, Successor } from '../state/election-state.ts'
 import { flush, enqueueLeaderClaim } from '../state/outbox.ts'
-import { clearTimer, ownRecord, send, type Turn } from '../state/state.ts'
+import { clearTimer, ownRecord, send, type Step } from '../state/state.ts'
 
 /** Resigns, voluntarily or after losing the majority. */
-export function stepDown(turn: Turn): void {
-  const { state } = turn
+export function stepDown(step: Step): void {
+  const { state } = step
   const { election } = state
   const { leadership } = election
   if (leadership === undefined) return
-  if (state.leaving) election.successor = successorOf(turn, leadership)
-  endLeadership(turn)
+  if (state.leaving) election.successor = successorOf(step, leadership)
+  endLeadership(step)
   election.claim = { token: leadership.token, held: false, ...electorateOfClaims(state) }
-  release(turn, [...new Set([...leadership.committee, ...committeeOf(state)])], leadership.token.term)
-  enqueueLeaderClaim(turn, 'mesh')
-  flush(turn)
+  release(step, [...new Set([...leadership.committee, ...committeeOf(state)])], leadership.token.term)
+  enqueueLeaderClaim(step, 'mesh')
+  flush(step)
 }
 
 /** After stepping down: sends the grants to the committee, and asks a successor to stand at once. */
-export function handOver(turn: Turn, successor: Successor): void {
+export function handOver(step: Step, successor: Successor): void {
   // The successor may be leaving too, and another member then wins the next term.
-  const members = committeeOf(turn.state).flatMap((seat) => holderOf(turn.state, seat) ?? [])
-  sendClaimHandover(turn, successor.token, new Set([successor.peerId, ...members]))
-  send(turn, successor.peerId, { type: 'handover', token: successor.token, ...electorateOfClaims(turn.state) })
+  const members = committeeOf(step.state).flatMap((seat) => holderOf(step.state, seat) ?? [])
+  sendClaimHandover(step, successor.token, new Set([successor.peerId, ...members]))
+  send(step, successor.peerId, { type: 'handover', token: successor.token, ...electorateOfClaims(step.state) })
 }
 
 /** Releases seats from their promises for a term. */
-export function release(turn: Turn, seats: readonly string[], term: number): void {
-  for (const seat of seats) sendTo(turn, seat, { type: 'release', term })
+export function release(step: Step, seats: readonly string[], term: number): void {
+  for (const seat of seats) sendTo(step, seat, { type: 'release', term })
 }
 
 /** Clears the leader state without notifying peers. */
-export function endLeadership(turn: Turn): void {
-  const { election } = turn.state
+export function endLeadership(step: Step): void {
+  const { election } = step.state
   election.leadership = undefined
-  if (election.promise?.to === ownRecord(turn.state).peerId) election.promise = undefined
-  turn.review = true
-  clearTimer(turn, 'beat')
-  clearTimer(turn, 'lease')
+  if (election.promise?.to === ownRecord(step.state).peerId) election.promise = undefined
+  step.review = true
+  clearTimer(step, 'beat')
+  clearTimer(step, 'lease')
 }
 
 /** The member that acknowledged the latest heartbeat is the most likely to be alive and up to date. */
-function successorOf({ state }: Turn, { committee, acked, token }: Leadership): Successor | undefined {
+function successorOf({ state }: Step, { committee, acked, token }: Leadership): Successor | undefined {
   let best: { peerId: string; at: number } | undefined
   for (const seat of committee) {
     const peerId = holderOf(state, seat)

@@ -1,4 +1,4 @@
-import type { Turn } from '../state/state.ts'
+import type { Step } from '../state/state.ts'
 
 /*
  * Terms from peers cannot be verified, so they may raise the local term by at most `termJump` per lease. A higher term
@@ -7,14 +7,14 @@ import type { Turn } from '../state/state.ts'
  */
 
 /** Raises the term to a peer's. Returns false if it is implausibly high. */
-export function raiseTerm(turn: Turn, term: number): boolean {
-  if (!isPlausibleTerm(turn, term)) return false
-  turn.state.election.term = Math.max(turn.state.election.term, term)
+export function raiseTerm(step: Step, term: number): boolean {
+  if (!isPlausibleTerm(step, term)) return false
+  step.state.election.term = Math.max(step.state.election.term, term)
   return true
 }
 
 /** Whether a peer's term is within the ceiling. Counts those that are not. */
-export function isPlausibleTerm({ state, now }: Turn, term: number): boolean {
+export function isPlausibleTerm({ state, now }: Step, term: number): boolean {
   const { election, profile, limits, counters } = state
   const { ceiling } = election
   if (term <= election.term) return true

@@ -1,9 +1,9 @@
-import { LONGEST_PROFILE, type Profile, type ProfileName } from '../../records/profile.ts'
-import { longestProfileWithOlder, profileNamed, profileOf } from '../state/peer-profiles.ts'
+import { type Profile, type ProfileName } from '../../records/profile.ts'
+import { profileNamed, profileOf } from '../state/peer-profiles.ts'
 import { incarnationKey, type Claimant, type Entry, type ClaimTable, type Party } from '../state/claim-state.ts'
 import { compareFences, compareTokens, type Fence, type Token } from '../state/token.ts'
 import type { Answer, ClaimHandover, Claims, ClaimHolder, ClaimAnswers, ClaimRequest } from '../state/claim-messages.ts'
-import { setTimer, setTimerBy, clearTimer, emit, ownRecord, send, type Turn } from '../state/state.ts'
+import { setTimer, setTimerBy, clearTimer, emit, ownRecord, send, type Step } from '../state/state.ts'
 import { missingRoots } from './missing-roots.ts'
 import { hasEnoughCallers, noteReplica, notifyVoters, tallyFor } from './tally.ts'
 
@@ -24,38 +24,37 @@ export interface Reply {
 }
 
 /** Sends the grants to possible successors, unless there are too many or the grace period is still running. */
-export function sendClaimHandover(turn: Turn, token: Token, peerIds: ReadonlySet<string>): void {
-  const { claims, limits } = turn.state
+export function sendClaimHandover(step: Step, token: Token, peerIds: ReadonlySet<string>): void {
+  const { claims, limits } = step.state
   const { table } = claims
-  if (table === undefined || compareTokens(table.token, token) !== 0 || turn.now < table.openAt) return
+  if (table === undefined || compareTokens(table.token, token) !== 0 || step.now < table.openAt) return
   const grants: ClaimHolder[] = []
   for (const { holder } of table.names.values()) {
     if (holder?.fence === undefined) continue
     const { party, id, name, fence, replica } = holder
-    const round = party.round < 0 ? undefined : party.round
-    grants.push({ actor: party.actor, life: party.life, id, name, fence, round, replica })
+    grants.push({ actor: party.actor, life: party.life, id, name, fence, round: party.round, replica })
   }
   if (grants.length > limits.handedClaims) return
-  for (const peerId of peerIds) send(turn, peerId, { type: 'books', token, grants, released: table.released })
+  for (const peerId of peerIds) send(step, peerId, { type: 'books', token, grants, released: table.released })
 }
 
 /** Stores a leaving arbiter's grants, in case this actor succeeds it. */
-export function onClaimHandover(turn: Turn, from: string, handover: ClaimHandover): void {
-  const { claims, election } = turn.state
+export function onClaimHandover(step: Step, from: string, handover: ClaimHandover): void {
+  const { claims, election } = step.state
   const { claim } = election
   if (handover.token.peerId !== from || claim === undefined || compareTokens(claim.token, handover.token) !== 0) return
   claims.inherited = handover
 }
 
 /** Opens a new claim table when this actor has become the arbiter. */
-export function reviewClaimTable(turn: Turn): void {
-  const { claims, election } = turn.state
+export function reviewClaimTable(step: Step): void {
+  const { claims, election } = step.state
   const { table } = claims
   const { leadership, claim } = election
   if (leadership === undefined) {
     // The table can be reused until another arbiter has led.
     if (table === undefined) return
-    if (claim !== undefined && compareTokens(claim.token, table.token) > 0) close(turn)
+    if (claim !== undefined && compareTokens(claim.token, table.token) > 0) close(step)
     return
   }
   const { token } = leadership
@@ -66,66 +65,58 @@ export function reviewClaimTable(turn: Turn): void {
       table.token = token
       table.offset = leadership.offset
       table.serial = 0
-      setTimer(turn, 'claimTable', turn.now)
+      setTimer(step, 'claimTable', step.now)
       return
     }
   }
-  open(turn)
+  open(step)
 }
 
 /** Handles a renewal and returns the replies. */
-export function handleRenewal(turn: Turn, via: string, message: Claims): Reply[] {
-  const { state } = turn
+export function handleRenewal(step: Step, via: string, message: Claims): Reply[] {
+  const { state } = step
   const { table } = state.claims
   const { leadership } = state.election
   if (table === undefined || leadership === undefined) return []
   // A newer arbiter granted one of these, so this arbiter is stale.
   if (message.wants.some(({ fence }) => fence !== undefined && compareTokens(fence, table.token) > 0)) return []
-  const party = partyOf(turn, table, via, message)
+  const party = partyOf(step, table, via, message)
   if (party === undefined || message.round <= party.round) return []
   party.round = message.round
-  party.expiresAt = expiryOf(turn, message, via)
+  party.expiresAt = expiryOf(step, message.profile)
   party.via = via
   const toNotify = new Set([party])
   const listed = new Set(message.wants.map(({ id }) => id))
   const before = [...party.claims.values()]
-  for (const claimant of before) if (!listed.has(claimant.id)) release(turn, table, claimant, toNotify)
+  for (const claimant of before) if (!listed.has(claimant.id)) release(step, table, claimant, toNotify)
   for (const want of message.wants) {
-    const claimant = party.claims.get(want.id) ?? add(turn, table, party, want)
+    const claimant = party.claims.get(want.id) ?? add(step, table, party, want)
     if (want.fence !== undefined && claimant.fence === undefined && claimant.over === undefined) {
       restoreClaimHolder(table, claimant, want.fence, toNotify)
     }
     const entry = entryOf(table, claimant)
     if (want.replica !== undefined && entry !== undefined) noteReplica(entry, claimant, want.replica, toNotify)
-    grantNext(turn, table, claimant.name, toNotify)
+    grantNext(step, table, claimant.name, toNotify)
   }
-  setTimerBy(turn, 'claimTable', party.expiresAt)
-  return answerAll(turn, table, toNotify, leadership.shortest.name)
+  setTimerBy(step, 'claimTable', party.expiresAt)
+  return answerAll(step, table, toNotify, leadership.shortest.name)
 }
 
 /** Expires leases, and grants the names that waited for the grace period. */
-export function sweepClaims(turn: Turn): Reply[] {
-  const { state, now } = turn
+export function sweepClaims(step: Step): Reply[] {
+  const { state, now } = step
   const { table } = state.claims
   const { leadership } = state.election
   if (table === undefined || leadership === undefined) return []
   const toNotify = new Set<Party>()
-  for (const party of table.parties.values()) if (now >= party.expiresAt) remove(turn, table, party, toNotify)
-  if (now >= table.openAt) for (const name of table.names.keys()) grantNext(turn, table, name, toNotify)
-  armNext(turn, table)
-  return answerAll(turn, table, toNotify, leadership.shortest.name)
+  for (const party of table.parties.values()) if (now >= party.expiresAt) remove(step, table, party, toNotify)
+  if (now >= table.openAt) for (const name of table.names.keys()) grantNext(step, table, name, toNotify)
+  armNext(step, table)
+  return answerAll(step, table, toNotify, leadership.shortest.name)
 }
 
-/** Recalculates a running grace period, after an older root has told its profile. */
-export function reviewGracePeriod(turn: Turn): void {
-  const { table } = turn.state.claims
-  if (table === undefined || turn.now >= Math.max(table.openAt, table.clearAt)) return
-  measureGracePeriod(turn, table)
-  setTimer(turn, 'claimTable', turn.now)
-}
-
-function open(turn: Turn): void {
-  const { state, now } = turn
+function open(step: Step): void {
+  const { state, now } = step
   const { leadership } = state.election
   if (leadership === undefined) return
   const { token } = leadership
@@ -134,12 +125,13 @@ function open(turn: Turn): void {
   const { inherited } = state.claims
   state.claims.inherited = undefined
   const complete = inherited !== undefined && inherited.token.term + 1 === token.term
+  // A predecessor that was wrongly declared dead may lead for another lease, and renew claims until its end.
+  const { claimLease, lease } = leadership.longest
   const table: ClaimTable = {
     token,
     offset: leadership.offset,
-    began: { at: now, knowing: first ? 'no predecessor' : complete ? 'all holders' : 'nothing' },
-    openAt: now,
-    clearAt: now,
+    openAt: first || complete ? now : now + lease + claimLease,
+    clearAt: first ? now : now + lease,
     serial: 0,
     parties: new Map(),
     names: new Map(),
@@ -147,43 +139,32 @@ function open(turn: Turn): void {
     size: 0,
   }
   state.claims.table = table
-  measureGracePeriod(turn, table)
-  if (complete) for (const grant of inherited.grants) inherit(turn, table, grant, leadership.longest)
-  if (table.openAt > now) setTimer(turn, 'claimTable', table.openAt)
-}
-
-/** A predecessor that was wrongly declared dead may lead for another lease, and renew claims until its end. */
-function measureGracePeriod(turn: Turn, table: ClaimTable): void {
-  const { leadership } = turn.state.election
-  const { at, knowing } = table.began
-  if (leadership === undefined || knowing === 'no predecessor') return
-  const { claimLease, lease } = longestProfileWithOlder(turn, leadership.longest)
-  table.clearAt = at + lease
-  if (knowing === 'nothing') table.openAt = at + lease + claimLease
+  if (complete) for (const grant of inherited.grants) inherit(step, table, grant, leadership.longest)
+  if (table.openAt > now) setTimer(step, 'claimTable', table.openAt)
 }
 
 /** Adds an inherited grant as if it were renewed now, which outlasts the holder's own lease. */
-function inherit(turn: Turn, table: ClaimTable, grant: ClaimHolder, longest: Profile): void {
-  const { actor, life, id, name, fence, round = -1, replica } = grant
+function inherit(step: Step, table: ClaimTable, grant: ClaimHolder, longest: Profile): void {
+  const { actor, life, id, name, fence, round, replica } = grant
   // The holder's root may have left. Its lease is then bounded as in a grace period.
-  const profile = profileOf(turn.state, actor) ?? longestProfileWithOlder(turn, longest)
-  const party = partyOf(turn, table, actor, { actor, life, profile: profile.name })
+  const profile = profileOf(step.state, actor) ?? longest
+  const party = partyOf(step, table, actor, { actor, life, profile: profile.name })
   if (party === undefined) return
-  const claimant = add(turn, table, party, { id, name, waited: 0 })
+  const claimant = add(step, table, party, { id, name, waited: 0 })
   if (claimant.over !== undefined) return
   party.round = round
   claimant.replica = replica
   restoreClaimHolder(table, claimant, fence, new Set())
-  setTimerBy(turn, 'claimTable', party.expiresAt)
+  setTimerBy(step, 'claimTable', party.expiresAt)
 }
 
-function close(turn: Turn): void {
-  turn.state.claims.table = undefined
-  clearTimer(turn, 'claimTable')
+function close(step: Step): void {
+  step.state.claims.table = undefined
+  clearTimer(step, 'claimTable')
 }
 
 function partyOf(
-  turn: Turn,
+  step: Step,
   table: ClaimTable,
   via: string,
   claimant: Pick<Claims, 'actor' | 'life' | 'profile'>,
@@ -192,14 +173,14 @@ function partyOf(
   const key = incarnationKey(actor, life)
   const known = table.parties.get(key)
   if (known !== undefined) return known
-  if (table.parties.size >= turn.state.limits.claims) return undefined
+  if (table.parties.size >= step.state.limits.claims) return undefined
   const party: Party = {
     key,
     actor,
     life,
     via,
     round: -1,
-    expiresAt: expiryOf(turn, claimant, via),
+    expiresAt: expiryOf(step, claimant.profile),
     claims: new Map(),
   }
   table.parties.set(key, party)
@@ -207,7 +188,7 @@ function partyOf(
 }
 
 function add(
-  { state, now }: Turn,
+  { state, now }: Step,
   table: ClaimTable,
   party: Party,
   { id, name, waited }: Omit<ClaimRequest, 'fence'>,
@@ -244,7 +225,7 @@ function restoreClaimHolder(table: ClaimTable, claimant: Claimant, fence: Fence,
 }
 
 /** Grants a free name to the longest waiting claim. */
-function grantNext({ state, now }: Turn, table: ClaimTable, name: string, toNotify: Set<Party>): void {
+function grantNext({ state, now }: Step, table: ClaimTable, name: string, toNotify: Set<Party>): void {
   const entry = table.names.get(keyOf(name))
   if (entry === undefined || entry.holder !== undefined) return
   if (entry.queue.length === 0) {
@@ -271,26 +252,26 @@ function lose(table: ClaimTable, claimant: Claimant): void {
 }
 
 /** Drops a claim that its actor no longer lists, and frees its voters. */
-function release(turn: Turn, table: ClaimTable, claimant: Claimant, toNotify: Set<Party>): void {
+function release(step: Step, table: ClaimTable, claimant: Claimant, toNotify: Set<Party>): void {
   const entry = entryOf(table, claimant)
   const fence = claimant.replica?.asks?.fence
   if (entry !== undefined && fence !== undefined) {
-    table.released = [...table.released, fence].slice(-turn.state.limits.releases)
+    table.released = [...table.released, fence].slice(-step.state.limits.releases)
     notifyVoters(entry, toNotify)
   }
-  drop(turn, table, claimant, toNotify)
+  drop(step, table, claimant, toNotify)
 }
 
-function drop(turn: Turn, table: ClaimTable, claimant: Claimant, toNotify: Set<Party>): void {
+function drop(step: Step, table: ClaimTable, claimant: Claimant, toNotify: Set<Party>): void {
   claimant.party.claims.delete(claimant.id)
   if (claimant.over !== undefined) return
   vacate(table, claimant)
-  grantNext(turn, table, claimant.name, toNotify)
+  grantNext(step, table, claimant.name, toNotify)
 }
 
-function remove(turn: Turn, table: ClaimTable, party: Party, toNotify: Set<Party>): void {
+function remove(step: Step, table: ClaimTable, party: Party, toNotify: Set<Party>): void {
   table.parties.delete(party.key)
-  for (const claimant of party.claims.values()) drop(turn, table, claimant, toNotify)
+  for (const claimant of party.claims.values()) drop(step, table, claimant, toNotify)
   toNotify.delete(party)
 }
 
@@ -312,21 +293,20 @@ function entryOf(table: ClaimTable, { name, over }: Claimant): Entry | undefined
   return over === undefined ? table.names.get(keyOf(name)) : undefined
 }
 
-function answerAll(turn: Turn, table: ClaimTable, parties: ReadonlySet<Party>, profile: ProfileName): Reply[] {
+function answerAll(step: Step, table: ClaimTable, parties: ReadonlySet<Party>, profile: ProfileName): Reply[] {
   // With declared electors, no other side grants anything.
-  const missing = (turn.state.quorum === undefined ? missingRoots(turn.state, turn.now) : undefined) ?? null
+  const missing = (step.state.quorum === undefined ? missingRoots(step.state, step.now) : undefined) ?? null
   if (missing === null) table.hasWarned = false
-  else for (const party of parties) warnOfGrant(turn, table, party, missing)
-  // An older arbiter hands over no round, so such a holder cannot be answered before its next renewal.
-  return [...parties].filter(({ round }) => round >= 0).map((party) => answer(table, party, profile, missing))
+  else for (const party of parties) warnOfGrant(step, table, party, missing)
+  return [...parties].map((party) => answer(table, party, profile, missing))
 }
 
-/** Holders warn too, but they may be on other machines or of older releases. */
-function warnOfGrant(turn: Turn, table: ClaimTable, { actor, claims }: Party, missing: string): void {
+/** Holders warn too, but they may be on other machines. */
+function warnOfGrant(step: Step, table: ClaimTable, { actor, claims }: Party, missing: string): void {
   const held = claims.values().find(({ fence, replica }) => fence !== undefined && replica === undefined)
-  if (held === undefined || table.hasWarned === true || actor === ownRecord(turn.state).peerId) return
+  if (held === undefined || table.hasWarned === true || actor === ownRecord(step.state).peerId) return
   table.hasWarned = true
-  emit(turn, { type: 'grantsInDoubt', name: held.name, missing })
+  emit(step, { type: 'grantsInDoubt', name: held.name, missing })
 }
 
 function answer(table: ClaimTable, party: Party, profile: ProfileName, missing: string | null): Reply {
@@ -348,22 +328,17 @@ function answer(table: ClaimTable, party: Party, profile: ProfileName, missing: 
 
 /**
  * When a lease that is renewed now has certainly expired, allowing for a slower clock. It counts with the holder's own
- * profile, because an older holder ignores the one in the reply, and a reply may be lost.
+ * profile, because a reply that shortens it may be lost.
  */
-function expiryOf(
-  { state, now }: Turn,
-  { actor, profile: name }: Pick<Claims, 'actor' | 'profile'>,
-  via: string,
-): number {
-  const known = name === undefined ? (profileOf(state, actor) ?? profileOf(state, via)) : profileNamed(state, name)
-  const profile = known ?? LONGEST_PROFILE
+function expiryOf({ state, now }: Step, name: ProfileName): number {
+  const profile = profileNamed(state, name)
   return now + profile.claimLease + profile.lease / 3
 }
 
-function armNext(turn: Turn, table: ClaimTable): void {
-  let next = turn.now < table.openAt ? table.openAt : Infinity
+function armNext(step: Step, table: ClaimTable): void {
+  let next = step.now < table.openAt ? table.openAt : Infinity
   for (const party of table.parties.values()) next = Math.min(next, party.expiresAt)
-  if (next < Infinity) setTimer(turn, 'claimTable', next)
+  if (next < Infinity) setTimer(step, 'claimTable', next)
 }
 
 /** Names that differ only in Unicode normalisation are one lock. */

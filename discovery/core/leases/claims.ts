@@ -1,7 +1,7 @@
 import { evictOldest } from '../../../node/async/bounded.ts'
 import { shorterProfile } from '../../records/profile.ts'
-import { profileNamed, shortestProfileWith } from '../state/peer-profiles.ts'
-import { setTimer, clearTimer, emit, ownRecord, send, type CoreState, type Turn } from '../state/state.ts'
+import { profileNamed } from '../state/peer-profiles.ts'
+import { setTimer, clearTimer, emit, ownRecord, send, type CoreState, type Step } from '../state/state.ts'
 import { incarnationKey, type OwnClaim } from '../state/claim-state.ts'
 import type { ClaimLoss } from '../state/effect.ts'
 import { sweepClaims, reviewClaimTable, handleRenewal, type Reply } from './claim-table.ts'
@@ -20,38 +20,38 @@ import type { Answer, Claims, ClaimAnswers, ClaimRequest } from '../state/claim-
 /** The round of a renewal that is sent for an exited actor. It overrides those still in flight. */
 const LAST_ROUND = Number.MAX_SAFE_INTEGER
 
-export function onClaim(turn: Turn, id: number, name: string, replicas: number | undefined): void {
-  const replica = replicas === undefined ? undefined : newReplica(turn, name, replicas)
-  turn.state.claims.own.set(id, { id, name, since: turn.now, fence: undefined, holder: undefined, replica })
-  sendRenewal(turn)
+export function onClaim(step: Step, id: number, name: string, replicas: number | undefined): void {
+  const replica = replicas === undefined ? undefined : newReplica(step, name, replicas)
+  step.state.claims.own.set(id, { id, name, since: step.now, fence: undefined, holder: undefined, replica })
+  sendRenewal(step)
 }
 
 /** Releases held or waiting claims. */
-export function onUnclaim(turn: Turn, ids: readonly number[]): void {
-  const { own, ending } = turn.state.claims
+export function onUnclaim(step: Step, ids: readonly number[]): void {
+  const { own, ending } = step.state.claims
   let fewer = false
   for (const id of ids) {
     if (ending.delete(id)) fewer = true
     const claim = own.get(id)
     if (claim === undefined) continue
     if (claim.replica !== undefined) freeVoter(claim.replica.voter, claim.fence)
-    lose(turn, claim, 'released', null)
+    lose(step, claim, 'released', null)
     fewer = true
   }
-  if (fewer) sendRenewal(turn)
+  if (fewer) sendRenewal(step)
 }
 
 /** Drops held claims if their lease has expired. Runs before every input, so a process pause cannot be missed. */
-export function checkClaims(turn: Turn): void {
-  const { state, now } = turn
+export function checkClaims(step: Step): void {
+  const { state, now } = step
   const { own, ending } = state.claims
   for (const [id, { until }] of ending) if (now >= until) ending.delete(id)
   for (const claim of own.values()) {
     if (now < expiryOf(state, claim)) continue
     // A renewal that left it out would release it. Without its fence, it displaces no later holder.
-    const request = { ...requestOf(turn, claim), fence: undefined, waited: 0 }
+    const request = { ...requestOf(step, claim), fence: undefined, waited: 0 }
     ending.set(claim.id, { request, until: now + state.profile.lease })
-    lose(turn, claim, 'lease', null)
+    lose(step, claim, 'lease', null)
   }
 }
 
@@ -77,28 +77,28 @@ function expiryOf(state: CoreState, { fence, replica }: OwnClaim): number {
 }
 
 /** Sends a renewal if one is due. */
-export function onClaimsTimer(turn: Turn): void {
-  if (turn.state.claims.own.size === 0) return
-  if (turn.now >= renewalDue(turn.state)) sendRenewal(turn)
-  else armRenewal(turn)
+export function onClaimsTimer(step: Step): void {
+  if (step.state.claims.own.size === 0) return
+  if (step.now >= renewalDue(step.state)) sendRenewal(step)
+  else armRenewal(step)
 }
 
 /** Reviews the claim table, and sends this actor's claims to a new arbiter. */
-export function reviewClaims(turn: Turn, newArbiter: boolean): void {
-  const { own, round, ackedRound } = turn.state.claims
-  reviewClaimTable(turn)
+export function reviewClaims(step: Step, newArbiter: boolean): void {
+  const { own, round, ackedRound } = step.state.claims
+  reviewClaimTable(step)
   if (!newArbiter) return
   // Their senders will renew with the new arbiter too.
-  turn.state.claims.undelivered.clear()
+  step.state.claims.undelivered.clear()
   // A release may have gone to an arbiter that had resigned.
-  if (own.size > 0 || ackedRound < round) sendRenewal(turn)
+  if (own.size > 0 || ackedRound < round) sendRenewal(step)
 }
 
 /** Forwards a renewal towards the arbiter, or handles it as the arbiter. */
-export function onClaims(turn: Turn, from: string, message: Claims): void {
-  const { state } = turn
+export function onClaims(step: Step, from: string, message: Claims): void {
+  const { state } = step
   const { claims, limits } = state
-  if (!maySpeakFor(turn, from, message)) {
+  if (!maySpeakFor(step, from, message)) {
     state.counters.dropped++
     return
   }
@@ -110,18 +110,16 @@ export function onClaims(turn: Turn, from: string, message: Claims): void {
   claims.routes.delete(key)
   claims.routes.set(key, { actor: message.actor, life: message.life, via: from, isBelow })
   evictOldest(claims.routes, limits.claimRoutes)
-  forward(turn, from, message, isBelow)
+  forward(step, from, message, isBelow)
 }
 
 /** Applies the arbiter's reply, or forwards it to the claimant. */
-export function onClaimAnswers(turn: Turn, message: ClaimAnswers): void {
-  const { state } = turn
+export function onClaimAnswers(step: Step, message: ClaimAnswers): void {
+  const { state } = step
   const { claims } = state
-  // An older arbiter counts with its own profile. The claimant's root knows that, and adds it for its children.
-  const { profile = shortestProfileWith(state, [message.arbiter.peerId]).name } = message
   if (message.actor !== ownRecord(state).peerId) {
     const route = claims.routes.get(incarnationKey(message.actor, message.life))
-    if (route !== undefined) send(turn, route.via, { ...message, profile })
+    if (route !== undefined) send(step, route.via, message)
     return
   }
   const sentAt = claims.sentAt.get(message.round)
@@ -129,53 +127,53 @@ export function onClaimAnswers(turn: Turn, message: ClaimAnswers): void {
   if (message.life !== claims.life || sentAt === undefined || sentAt < claims.ackedAt) return
   // Likewise, an arbiter that has a held claim waiting does not know of its grant, and cannot extend its lease.
   if (message.answers.some(({ id, outcome }) => outcome === 'waits' && claims.own.get(id)?.fence !== undefined)) return
-  const agreed = shorterProfile(state.profile, profileNamed(state, profile))
+  const agreed = shorterProfile(state.profile, profileNamed(state, message.profile))
   // The lease from this reply has already expired.
-  if (turn.now >= sentAt + agreed.claimLease) return
+  if (step.now >= sentAt + agreed.claimLease) return
   claims.ackedAt = sentAt
   claims.ackedRound = message.round
   claims.ackedBy = message.arbiter
   claims.agreed = agreed
-  if ((claims.missing ?? null) !== (message.missing ?? null)) emit(turn, { type: 'arbiterMisses' })
+  if (claims.missing !== message.missing) emit(step, { type: 'arbiterMisses' })
   claims.missing = message.missing
   for (const answer of message.answers) {
     const claim = claims.own.get(answer.id)
     if (claim === undefined) continue
-    applyAnswer(turn, claim, answer)
+    applyAnswer(step, claim, answer)
     if (claim.replica === undefined || !claims.own.has(claim.id)) continue
-    claim.replica.tally = message.tallies?.find(({ id }) => id === claim.id) ?? null
-    if (claim.replica.tally !== null) applyTally(turn, claim, claim.replica, claim.replica.tally)
+    claim.replica.tally = message.tallies?.find(({ id }) => id === claim.id)
+    if (claim.replica.tally !== undefined) applyTally(step, claim, claim.replica, claim.replica.tally)
   }
-  if (claims.own.size > 0) armRenewal(turn)
+  if (claims.own.size > 0) armRenewal(step)
 }
 
 /** Sends queued renewals if the new link is to the arbiter. */
-export function onClaimLink(turn: Turn, peerId: string): void {
-  const { claims, arbiter } = turn.state
+export function onClaimLink(step: Step, peerId: string): void {
+  const { claims, arbiter } = step.state
   if (claims.undelivered.size === 0 || arbiter?.peerId !== peerId) return
-  for (const message of claims.undelivered.values()) send(turn, peerId, message)
+  for (const message of claims.undelivered.values()) send(step, peerId, message)
   claims.undelivered.clear()
 }
 
 /** Releases the claims of a child that has exited. */
-export function onClaimantExited(turn: Turn, peerId: string): void {
-  for (const { actor, life, via } of turn.state.claims.routes.values())
-    if (actor === peerId && via === peerId) sendLastRenewal(turn, actor, life)
+export function onClaimantExited(step: Step, peerId: string): void {
+  for (const { actor, life, via } of step.state.claims.routes.values())
+    if (actor === peerId && via === peerId) sendLastRenewal(step, actor, life)
 }
 
 /** Releases the claims of an actor that was seen to exit. Its children may outlive it for a moment, and keep theirs. */
-export function sendLastRenewal(turn: Turn, actor: string, life: number): void {
-  const profile = turn.state.profile.name
-  forward(turn, actor, { type: 'claims', actor, life, round: LAST_ROUND, wants: [], profile }, true)
+export function sendLastRenewal(step: Step, actor: string, life: number): void {
+  const profile = step.state.profile.name
+  forward(step, actor, { type: 'claims', actor, life, round: LAST_ROUND, wants: [], profile }, true)
 }
 
-export function onGrantsTimer(turn: Turn): void {
-  deliver(turn, sweepClaims(turn))
+export function onGrantsTimer(step: Step): void {
+  deliver(step, sweepClaims(step))
 }
 
 /** Sends a renewal with all names that this actor wants or holds. */
-function sendRenewal(turn: Turn): void {
-  const { state, now } = turn
+function sendRenewal(step: Step): void {
+  const { state, now } = step
   const { claims, limits } = state
   const { peerId } = ownRecord(state)
   claims.round++
@@ -186,107 +184,106 @@ function sendRenewal(turn: Turn): void {
     if (replica !== undefined && fence !== undefined)
       replica.asks = { fence, at: Math.floor(now), profile: state.profile.name }
   const listed = [
-    ...claims.own.values().map((claim) => requestOf(turn, claim)),
+    ...claims.own.values().map((claim) => requestOf(step, claim)),
     ...claims.ending.values().map(({ request }) => request),
   ]
   const wants = listed.slice(0, limits.claimsPerActor)
-  if (claims.own.size === 0) clearTimer(turn, 'claims')
-  else armRenewal(turn)
+  if (claims.own.size === 0) clearTimer(step, 'claims')
+  else armRenewal(step)
   const { life, round } = claims
-  forward(turn, peerId, { type: 'claims', actor: peerId, life, round, wants, profile: state.profile.name }, true)
+  forward(step, peerId, { type: 'claims', actor: peerId, life, round, wants, profile: state.profile.name }, true)
 }
 
-function requestOf({ state, now }: Turn, { id, name, fence, since, replica }: OwnClaim): ClaimRequest {
+function requestOf({ state, now }: Step, { id, name, fence, since, replica }: OwnClaim): ClaimRequest {
   const request = { id, name, fence, waited: Math.round(Math.min(now - since, state.limits.age)) }
   if (replica === undefined) return request
   return { ...request, replica: { replicas: replica.replicas, asks: replica.asks, backs: replica.voter.backs } }
 }
 
 /** @param ahead whether this actor is the claimant or its ancestor, rather than a root mistaken for the arbiter */
-function forward(turn: Turn, from: string, message: Claims, ahead: boolean): void {
-  const { state } = turn
+function forward(step: Step, from: string, message: Claims, ahead: boolean): void {
+  const { state } = step
   const { parent, peerId } = ownRecord(state)
   if (parent !== undefined) {
-    send(turn, parent, message)
+    send(step, parent, message)
   } else if (state.election.leadership !== undefined) {
-    reviewClaimTable(turn)
-    deliver(turn, handleRenewal(turn, from, message))
+    reviewClaimTable(step)
+    deliver(step, handleRenewal(step, from, message))
   } else if (ahead) {
     const { arbiter } = state
-    if (arbiter !== null && arbiter.peerId !== peerId) forwardTo(turn, arbiter.peerId, message)
+    if (arbiter !== null && arbiter.peerId !== peerId) forwardTo(step, arbiter.peerId, message)
   } else {
     // The sender has the wrong arbiter, so send it the current leader claim.
-    send(turn, from, { type: 'facts', facts: [], claim: state.election.claim ?? null })
+    send(step, from, { type: 'facts', facts: [], claim: state.election.claim ?? null })
   }
 }
 
-function forwardTo(turn: Turn, arbiter: string, message: Claims): void {
-  const { claims, links, limits } = turn.state
-  claims.passedAt = turn.now
+function forwardTo(step: Step, arbiter: string, message: Claims): void {
+  const { claims, links, limits } = step.state
+  claims.passedAt = step.now
   if (links.has(arbiter)) {
-    send(turn, arbiter, message)
+    send(step, arbiter, message)
     return
   }
   const key = incarnationKey(message.actor, message.life)
   if (claims.undelivered.size < limits.claimRoutes || claims.undelivered.has(key)) claims.undelivered.set(key, message)
   // The review dials the arbiter.
-  turn.review = true
+  step.review = true
 }
 
 /**
  * Renewals may come from the actor, its root or within this tree. For an unknown actor any sender is accepted, and any
  * root may report another's exit.
  */
-function maySpeakFor({ state: { registry, own } }: Turn, from: string, { actor, round, wants }: Claims): boolean {
+function maySpeakFor({ state: { registry, own } }: Step, from: string, { actor, round, wants }: Claims): boolean {
   const record = registry.stored(actor)?.record
   if (record === undefined || actor === from || record.root === from) return true
   if (round === LAST_ROUND && wants.length === 0 && record.parent === undefined && registry.hasRoot(from)) return true
   return record.root === own?.record.root && registry.stored(from)?.record.root === record.root
 }
 
-function deliver(turn: Turn, replies: readonly Reply[]): void {
-  const { peerId } = ownRecord(turn.state)
+function deliver(step: Step, replies: readonly Reply[]): void {
+  const { peerId } = ownRecord(step.state)
   for (const { via, message } of replies) {
-    if (via === peerId) onClaimAnswers(turn, message)
-    else send(turn, via, message)
+    if (via === peerId) onClaimAnswers(step, message)
+    else send(step, via, message)
   }
 }
 
-function applyAnswer(turn: Turn, claim: OwnClaim, answer: Answer): void {
+function applyAnswer(step: Step, claim: OwnClaim, answer: Answer): void {
   const { id, name } = claim
   switch (answer.outcome) {
     case 'held':
       if (claim.fence !== undefined) return
-      // An older arbiter knows no offset.
-      claim.fence = { ...answer.fence, offset: answer.fence.offset ?? turn.state.election.offset }
-      if (claim.replica === undefined) emit(turn, { type: 'claimed', id, name, fence: claim.fence })
-      else stand(turn, claim.replica)
+      claim.fence = answer.fence
+      if (claim.replica === undefined) emit(step, { type: 'claimed', id, name, fence: claim.fence })
+      else stand(step, claim.replica)
       return
     case 'waits':
       if (claim.holder === answer.holder) return
       claim.holder = answer.holder
-      emit(turn, { type: 'claimWaits', id, holder: answer.holder })
+      emit(step, { type: 'claimWaits', id, holder: answer.holder })
       return
     case 'lost':
-      lose(turn, claim, 'fenced', answer.holder)
+      lose(step, claim, 'fenced', answer.holder)
       return
     case 'full':
-      turn.state.claims.own.delete(id)
-      emit(turn, { type: 'claimRefused', id, limit: answer.limit })
+      step.state.claims.own.delete(id)
+      emit(step, { type: 'claimRefused', id, limit: answer.limit })
   }
 }
 
-function lose(turn: Turn, { id, name, replica }: OwnClaim, why: ClaimLoss, holder: string | null): void {
-  if (replica !== undefined) replica.voter.calledAt = turn.now
-  turn.state.claims.own.delete(id)
-  emit(turn, { type: 'claimLost', id, name, why, holder })
+function lose(step: Step, { id, name, replica }: OwnClaim, why: ClaimLoss, holder: string | null): void {
+  if (replica !== undefined) replica.voter.calledAt = step.now
+  step.state.claims.own.delete(id)
+  emit(step, { type: 'claimLost', id, name, why, holder })
 }
 
 /** Sets the timer for the next renewal or the lease's expiry, whichever is first. */
-function armRenewal(turn: Turn): void {
-  const { state } = turn
+function armRenewal(step: Step): void {
+  const { state } = step
   const until = Math.min(...state.claims.own.values().map((claim) => expiryOf(state, claim)))
-  setTimer(turn, 'claims', Math.max(turn.now, Math.min(renewalDue(state), until)))
+  setTimer(step, 'claims', Math.max(step.now, Math.min(renewalDue(state), until)))
 }
 
 function renewalDue({ claims, profile }: CoreState): number {
@@ -298,7 +295,7 @@ function renewalDue({ claims, profile }: CoreState): number {
 }
 
 /** The links needed for claims: from the arbiter to roots with claims, and from those roots to the arbiter. */
-export function claimLinks({ state, now }: Turn): string[] {
+export function claimLinks({ state, now }: Step): string[] {
   const { claims, election, registry, profile, arbiter } = state
   if (election.leadership === undefined) {
     return arbiter !== null && now < claims.passedAt + profile.claimLease ? [arbiter.peerId] : []

@@ -1,6 +1,6 @@
 import { evictOldest } from '../../../node/async/bounded.ts'
 import type { Change } from '../registry/change.ts'
-import { ownRecord, type CoreState, type Turn } from '../state/state.ts'
+import { ownRecord, type CoreState, type Step } from '../state/state.ts'
 
 /*
  * A root cannot tell whether the roots that it misses have ended, or have a mesh of their own that grants the same
@@ -24,7 +24,7 @@ export function missingRoots(state: CoreState, now: number): string | undefined 
 }
 
 /** Follows a change to a root. Call it before the time of a death is noted. */
-export function noteMissing({ state, now }: Turn, change: Change): void {
+export function noteMissing({ state, now }: Step, change: Change): void {
   const { missing, newcomers, lostAt } = state.election.view
   const { peerId, inc } = change.record
   if (now - lostAt >= state.profile.tombstoneTtl) missing.clear()

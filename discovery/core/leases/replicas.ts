@@ -2,7 +2,7 @@ import { longerProfile, type Profile } from '../../records/profile.ts'
 import type { Tally, VoteRequest } from '../state/claim-messages.ts'
 import type { OwnClaim, OwnReplica, Voter } from '../state/claim-state.ts'
 import { profileNamed } from '../state/peer-profiles.ts'
-import { emit, type Turn } from '../state/state.ts'
+import { emit, type Step } from '../state/state.ts'
 import { compareFences, type Fence, isSameFence } from '../state/token.ts'
 import { isUrgent } from './tally.ts'
 
@@ -23,18 +23,22 @@ function promiseMs({ claimLease, lease }: Profile): number {
 }
 
 /** The state of a new claim with `replicas`. An actor that claims the name again soon stays the voter that it was. */
-export function newReplica({ state, now }: Turn, name: string, replicas: number): OwnReplica {
+export function newReplica({ state, now }: Step, name: string, replicas: number): OwnReplica {
   const { voters, own } = state.claims
   const inUse = new Set(own.values().map(({ replica }) => replica?.voter))
   for (const [key, voter] of voters)
     if (!inUse.has(voter) && now >= voter.calledAt + promiseMs(state.profile)) voters.delete(key)
-  const voter = voters.get(name.normalize()) ?? { since: now, calledAt: now, backs: undefined, boundUntil: -Infinity }
-  voters.set(name.normalize(), voter)
+  const voter = voters.getOrInsert(name.normalize(), {
+    since: now,
+    calledAt: now,
+    backs: undefined,
+    boundUntil: -Infinity,
+  })
   return { replicas, voter, asks: undefined, until: Infinity, isBacked: false, tally: undefined }
 }
 
 /** Makes the granted caller a candidate. If it gets no majority within a lease, the next caller may try. */
-export function stand({ state, now }: Turn, replica: OwnReplica): void {
+export function stand({ state, now }: Step, replica: OwnReplica): void {
   replica.until = now + state.profile.claimLease
   state.claims.isRenewalDue = true
 }
@@ -45,20 +49,20 @@ export function freeVoter(voter: Voter, released: Fence | undefined): void {
 }
 
 /** Votes on the holder's request, and extends this claim's lease if a majority has voted for it. */
-export function applyTally(turn: Turn, claim: OwnClaim, replica: OwnReplica, tally: Tally): void {
+export function applyTally(step: Step, claim: OwnClaim, replica: OwnReplica, tally: Tally): void {
   const { asks, backedAt, released } = tally
   freeVoter(replica.voter, released)
   if (asks === undefined) return
-  vote(turn, replica.voter, asks)
+  vote(step, replica.voter, asks)
   if (backedAt === undefined || !isSameFence(asks.fence, claim.fence)) return
-  const until = backedAt + turn.state.profile.claimLease
-  if (turn.now >= until) return
+  const until = backedAt + step.state.profile.claimLease
+  if (step.now >= until) return
   replica.until = replica.isBacked ? Math.max(replica.until, until) : until
-  if (!replica.isBacked) emit(turn, { type: 'claimed', id: claim.id, name: claim.name, fence: asks.fence })
+  if (!replica.isBacked) emit(step, { type: 'claimed', id: claim.id, name: claim.name, fence: asks.fence })
   replica.isBacked = true
 }
 
-function vote({ state, now }: Turn, voter: Voter, request: VoteRequest): void {
+function vote({ state, now }: Step, voter: Voter, request: VoteRequest): void {
   const holders = profileNamed(state, request.profile)
   if (now < voter.since + promiseMs(longerProfile(state.profile, holders))) return
   const { backs } = voter

@@ -153,7 +153,7 @@ export class Multimap<Value extends object> {
   readonly #values = new Map<string, Set<Value>>()
 
   add(key: string, value: Value): void {
-    this.#values.set(key, (this.#values.get(key) ?? new Set<Value>()).add(value))
+    this.#values.getOrInsertComputed(key, () => new Set()).add(value)
   }
 
   delete(key: string, value: Value): void {

@@ -11,7 +11,7 @@ export interface ClaimRequest {
   readonly fence: Fence | undefined
   /** Milliseconds waited so far. Durations are sent because clocks are not synchronised. */
   readonly waited: number
-  /** Only with `replicas`. Releases up to 0.7.0 drop it. */
+  /** Only with `replicas`. */
   readonly replica?: ReplicaRequest | undefined
 }
 
@@ -62,8 +62,8 @@ export interface Claims {
   /** Sequence number. A renewal replaces all earlier ones. */
   readonly round: number
   readonly wants: readonly ClaimRequest[]
-  /** The actor's profile. It uses no longer lease than that. Releases up to 0.2.0 send none. */
-  readonly profile?: ProfileName | undefined
+  /** The actor's profile. It uses no longer lease than that. */
+  readonly profile: ProfileName
 }
 
 /** The arbiter's decision on one claim. */
@@ -86,12 +86,12 @@ export interface ClaimAnswers {
   readonly round: number
   readonly arbiter: Token
   readonly answers: readonly Answer[]
-  /** The claimant must not use a longer lease than this profile's. Releases up to 0.2.0 send none. */
-  readonly profile?: ProfileName | undefined
-  /** One for each claim with `replicas`. Releases up to 0.7.0 send none. */
+  /** The claimant must not use a longer lease than this profile's. */
+  readonly profile: ProfileName
+  /** One for each claim with `replicas`. Absent if there is no such claim. */
   readonly tallies?: readonly Tally[] | undefined
-  /** Which roots the arbiter misses, if they may grant the same names; else null. Releases up to 0.7.0 send none. */
-  readonly missing?: string | null | undefined
+  /** Which roots the arbiter misses, if they may grant the same names; else null. */
+  readonly missing: string | null
 }
 
 /** A granted name. */
@@ -101,8 +101,8 @@ export interface ClaimHolder {
   readonly id: number
   readonly name: string
   readonly fence: Fence
-  /** The holder's last renewal, and its part with `replicas`. Releases up to 0.7.0 send neither. */
-  readonly round?: number | undefined
+  /** The holder's last renewal, and its part with `replicas`. */
+  readonly round: number
   readonly replica?: ReplicaRequest | undefined
 }
 
@@ -111,8 +111,8 @@ export interface ClaimHandover {
   readonly type: 'books'
   readonly token: Token
   readonly grants: readonly ClaimHolder[]
-  /** Releases up to 0.7.0 send none. */
-  readonly released?: readonly Fence[] | undefined
+  /** The last fences with `replicas` whose holders have released the name. */
+  readonly released: readonly Fence[]
 }
 
 export function encodeClaimHandover({ token, grants, ...rest }: ClaimHandover): unknown {
@@ -124,7 +124,7 @@ export function encodeClaimHandover({ token, grants, ...rest }: ClaimHandover): 
 }
 
 function encodeGrant({ actor, life, id, name, fence, round, replica }: ClaimHolder): unknown {
-  return [actor, life, id, name, encodeFence(fence), round ?? null, replica ?? null]
+  return [actor, life, id, name, encodeFence(fence), round, replica ?? null]
 }
 
 export function encodeClaims({ wants, ...rest }: Claims): unknown {
@@ -154,5 +154,5 @@ function encodeAnswer(answer: Answer): unknown {
 
 function encodeFence(fence: Fence | undefined): unknown {
   if (fence === undefined) return null
-  return [...encodeToken(fence), fence.serial, ...(fence.offset === undefined ? [] : [fence.offset])]
+  return [...encodeToken(fence), fence.serial, fence.offset]
 }

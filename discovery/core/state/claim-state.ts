@@ -32,8 +32,8 @@ export interface OwnReplica {
   until: number
   /** Whether a majority has voted for it. */
   isBacked: boolean
-  /** The arbiter's last count; null if its answer had none. */
-  tally: Tally | null | undefined
+  /** The arbiter's last count. */
+  tally: Tally | undefined
 }
 
 /** This actor as a voter on one name. It outlives the claims of that name by the length of a promise. */
@@ -67,7 +67,7 @@ export class ClaimState {
   /** The shorter of this actor's profile and the one in that reply. It sets the lease and the renewal interval. */
   agreed: Profile | undefined
   /** What that reply said of the roots that its arbiter misses. */
-  missing: string | null | undefined
+  missing: string | null = null
   /** By normalised name. */
   readonly voters = new Map<string, Voter>()
   /** Whether a request or a vote waits for the next renewal. */
@@ -132,8 +132,6 @@ export interface ClaimTable {
   token: Token
   /** The term offset of new grants. */
   offset: number
-  /** When this arbiter took over, and whether it knew all holders then. */
-  readonly began: { readonly at: number; readonly knowing: 'no predecessor' | 'all holders' | 'nothing' }
   /** The end of the grace period, after which free names are granted. */
   openAt: number
   /** The time by which the previous arbiter has certainly stopped acting. */

@@ -1,5 +1,5 @@
 // What a large mesh saves. Each saving needs other ways to every root, which relays give. So neither applies while a root
-// refuses relays or is of a release before 0.8.0: one hub may then be the only way to it.
+// refuses relays: one hub may then be the only way to it.
 import type { CoreState } from './state.ts'
 
 /** Up to this many roots, the copies of gossip cost little. */

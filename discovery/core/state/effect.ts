@@ -29,8 +29,6 @@ export type Effect =
     }
   /** Replace the stored votes. Answer with `persisted` once they are flushed, or `persistFailed`. One at a time. */
   | { readonly type: 'persist'; readonly id: number; readonly votes: PersistedVotes }
-  /** Ask a neighbour whose record names no profile, and answer with `profile` if it tells. */
-  | { readonly type: 'askProfile'; readonly root: ActorRecord }
   | { readonly type: 'emit'; readonly event: Event }
 
 /**

@@ -1,6 +1,5 @@
-import { promiseLength } from './peer-profiles.ts'
 import { hashOfRoll } from './quorum.ts'
-import { emit, ownRecord, type CoreState, type Turn } from './state.ts'
+import { emit, ownRecord, type CoreState, type Step } from './state.ts'
 
 /*
  * The committee elects the arbiter. In an elastic electorate it is the oldest live roots, and a seat is a peer id. In a
@@ -97,34 +96,34 @@ export function electorateOfClaims({ quorum }: CoreState): { electorate?: string
 
 /** Whether a message is from this root's electorate. Mismatches are counted, and reported once per peer. */
 export function isSameElectorate(
-  turn: Turn,
+  step: Step,
   from: string | undefined,
   theirs: string | undefined,
   ours: string | undefined,
 ) {
   if (theirs === ours) return true
-  const { state } = turn
+  const { state } = step
   const { foreignPeers } = state.election
   state.counters.foreignVotes++
   if (from !== undefined && !foreignPeers.has(from) && foreignPeers.size < state.limits.foreignPeers) {
     foreignPeers.add(from)
-    emit(turn, { type: 'electorate', problem: 'differs', names: [state.registry.get(from)?.name ?? from] })
+    emit(step, { type: 'electorate', problem: 'differs', names: [state.registry.get(from)?.name ?? from] })
   }
   return false
 }
 
 /** Promises not to vote for another candidate for one lease. */
-export function promiseTo({ state, now }: Turn, to: string, term: number): void {
-  state.election.promise = { to, term, until: now + promiseLength(state, to) }
+export function promiseTo({ state, now }: Step, to: string, term: number): void {
+  state.election.promise = { to, term, until: now + state.profile.lease }
 }
 
 /** Whether a vote for this candidate is forbidden, by a promise to another or by the presence of another arbiter. */
-export function promised(turn: Turn, candidate: string): boolean {
-  return turn.now < boundUntil(turn, candidate)
+export function promised(step: Step, candidate: string): boolean {
+  return step.now < boundUntil(step, candidate)
 }
 
 /** Until when a vote for this candidate is forbidden; -Infinity when it is not. */
-export function boundUntil({ state }: Turn, candidate: string): number {
+export function boundUntil({ state }: Step, candidate: string): number {
   const { promise, claim, quietUntil, awakeAt, leadership } = state.election
   if (leadership !== undefined) return Infinity
   const binds = (to: string, until: number): boolean => to !== candidate && !isPromiseVoid(state, to, until)
@@ -142,5 +141,5 @@ function isPromiseVoid(state: CoreState, peerId: string, until: number): boolean
   if (end === undefined) return false
   if (end.state === 'left') return true
   const hasExited = state.exitedRoots.get(peerId) === end.inc && !state.links.has(peerId)
-  return hasExited && end.at >= until - promiseLength(state, peerId)
+  return hasExited && end.at >= until - state.profile.lease
 }

@@ -1,4 +1,4 @@
-import type { ProfileName } from '../../records/profile.ts'
+import type { ActorRecord } from '../../records/record.ts'
 import type { VerifiedRecord } from '../registry/fact.ts'
 import type { Message, State } from './messages.ts'
 import type { PersistedVotes } from './quorum.ts'
@@ -87,14 +87,14 @@ export type Input =
   | { readonly type: 'dialled'; readonly peerId: string; readonly outcome: DialOutcome }
   /** A lookup or a call could not reach an actor. */
   | { readonly type: 'lookupFailed'; readonly peerId: string }
-  /** A root whose record names no profile has told it. */
-  | { readonly type: 'profile'; readonly peerId: string; readonly inc: number; readonly profile: ProfileName }
   /** A child process of this actor is gone; how does not matter. */
   | { readonly type: 'childExited'; readonly peerId: string }
   /** Another root's process is gone, as this machine's operating system has confirmed. */
   | { readonly type: 'rootExited'; readonly peerId: string; readonly inc: number }
   /** Replaces the set of banned peers. */
   | { readonly type: 'banned'; readonly peerIds: readonly string[] }
+  /** An actor's release is below the floor. */
+  | { readonly type: 'tooOld'; readonly record: ActorRecord }
   /** Replaces the set of actors that a debugger has paused. */
   | { readonly type: 'paused'; readonly peerIds: readonly string[] }
   /** This actor wants a name; `id` is new. */

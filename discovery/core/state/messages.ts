@@ -58,7 +58,7 @@ export interface State {
 
 /** Every message between the cores of two actors. */
 export type Message = MessageBody & {
-  /** The sender's term offset. Releases up to 0.6.0 send none. */
+  /** The sender's term offset, unless that is 0. */
   readonly offset?: number | undefined
 }
 

@@ -1,6 +1,6 @@
 import { evictOldest } from '../../../node/async/bounded.ts'
 import { sizeOf, subjectOf, type Fact } from '../registry/fact.ts'
-import { setTimerBy, clearTimer, ownRecord, send, type CoreState, type Turn } from './state.ts'
+import { setTimerBy, clearTimer, ownRecord, send, type CoreState, type Step } from './state.ts'
 import { withTermOffset } from './term-offset.ts'
 
 export type Audience = 'mesh' | 'children'
@@ -16,56 +16,56 @@ const forwardDelay = 0.2
  *
  * @param batches the longest delay in batch intervals. A random one lets the first of many senders suppress the rest
  */
-export function enqueue(turn: Turn, audience: Audience, fact: Fact, batches = 1): void {
-  const queue = turn.state.outbox[audience]
+export function enqueue(step: Step, audience: Audience, fact: Fact, batches = 1): void {
+  const queue = step.state.outbox[audience]
   const key = keyOf(fact)
   queue.delete(key)
   queue.set(key, fact)
-  if (evictOldest(queue, turn.state.limits.queue) !== undefined) turn.state.counters.dropped++
-  schedule(turn, audience, batches)
+  if (evictOldest(queue, step.state.limits.queue) !== undefined) step.state.counters.dropped++
+  schedule(step, audience, batches)
 }
 
 /** Adds the leader claim to the next batch. */
-export function enqueueLeaderClaim(turn: Turn, audience: Audience): void {
-  if (audience === 'mesh') turn.state.outbox.claimToMesh = true
-  else turn.state.outbox.claimToChildren = true
-  schedule(turn, audience, 1)
+export function enqueueLeaderClaim(step: Step, audience: Audience): void {
+  if (audience === 'mesh') step.state.outbox.claimToMesh = true
+  else step.state.outbox.claimToChildren = true
+  schedule(step, audience, 1)
 }
 
 /**
  * Sends the batch. Roots gossip it and children send it to their parent. So gossip involves only roots, and a new child
  * needs only one neighbour.
  */
-export function flush(turn: Turn): void {
-  const { state } = turn
+export function flush(step: Step): void {
+  const { state } = step
   const { outbox, links } = state
-  clearTimer(turn, 'batch')
+  clearTimer(step, 'batch')
   const { parent } = ownRecord(state)
   const claim = state.election.claim ?? null
   // Without links there is nothing to send: the first sync will carry the changes.
   if (links.size > 0)
     for (const facts of pages(state, outbox.mesh.values(), outbox.claimToMesh && claim !== null)) {
       const message = { type: 'facts', facts, claim } as const
-      if (parent === undefined) turn.effects.push({ type: 'publish', message: withTermOffset(state.election, message) })
-      else send(turn, parent, message)
+      if (parent === undefined) step.effects.push({ type: 'publish', message: withTermOffset(state.election, message) })
+      else send(step, parent, message)
     }
   for (const [key, fact] of outbox.mesh) outbox.children.set(key, fact)
   outbox.claimToChildren ||= outbox.claimToMesh
   outbox.mesh.clear()
   outbox.claimToMesh = false
-  flushToChildren(turn)
+  flushToChildren(step)
 }
 
 /** Sends the children's batch. */
-export function flushToChildren(turn: Turn): void {
-  const { state } = turn
+export function flushToChildren(step: Step): void {
+  const { state } = step
   const { outbox } = state
-  clearTimer(turn, 'handDown')
+  clearTimer(step, 'handDown')
   const claim = state.election.claim ?? null
   const children = childLinks(state)
   if (children.length > 0)
     for (const facts of pages(state, outbox.children.values(), outbox.claimToChildren && claim !== null))
-      for (const child of children) send(turn, child, { type: 'facts', facts, claim })
+      for (const child of children) send(step, child, { type: 'facts', facts, claim })
   outbox.children.clear()
   outbox.claimToChildren = false
 }
@@ -101,9 +101,9 @@ export function childLinks(state: CoreState): string[] {
   return [...state.links.keys()].filter((peerId) => state.registry.stored(peerId)?.record.parent === self)
 }
 
-function schedule(turn: Turn, audience: Audience, batches: number): void {
-  const { state, now } = turn
+function schedule(step: Step, audience: Audience, batches: number): void {
+  const { state, now } = step
   const timer = audience === 'mesh' ? 'batch' : 'handDown'
   const gathered = ownRecord(state).parent === undefined ? (audience === 'mesh' ? batches : forwardDelay) : 0
-  setTimerBy(turn, timer, now + state.profile.batch * gathered)
+  setTimerBy(step, timer, now + state.profile.batch * gathered)
 }

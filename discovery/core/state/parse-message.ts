@@ -83,8 +83,8 @@ const anyBytes = v.copiedBytes(0, Infinity)
 
 const tokenFields = { term: count, inc: count, peerId }
 const token = v.tuple(tokenFields)
-const offset = v.optional(v.integer(0, MAX_TERM_OFFSET))
-const withOffset = v.object({ offset })
+const offset = v.integer(0, MAX_TERM_OFFSET)
+const withOffset = v.object({ offset: v.optional(offset) })
 const fence = v.tuple({ ...tokenFields, serial: count, offset })
 const electorate = v.optional(v.nullAsUndefined(v.text(1, MAX_ID_CHARACTERS)))
 
@@ -147,10 +147,11 @@ const differs = v.pipe(
 )
 
 const name = v.text(1, coreLimits.claimName)
-const renewal = { actor: peerId, life: count, round: count, profile: v.lenient(v.matching('a profile', isProfileName)) }
+const profile = v.matching('a profile', isProfileName)
+const renewal = { actor: peerId, life: count, round: count, profile }
 const maybe = <T>(shape: v.Shape<T>): v.Shape<T | undefined> => v.map(v.nullish(shape), (read) => read ?? undefined)
 const fenceObject = v.object({ ...tokenFields, serial: count, offset })
-const voteRequest = maybe(v.object({ fence: fenceObject, at: count, profile: v.matching('a profile', isProfileName) }))
+const voteRequest = maybe(v.object({ fence: fenceObject, at: count, profile }))
 const replicas = v.integer(1, coreLimits.replicas)
 const replica = maybe(v.object({ replicas, asks: voteRequest, backs: voteRequest }))
 const want = v.tuple({ id: count, name, fence: maybe(fence), waited: age, replica })
@@ -163,7 +164,7 @@ const tally = v.object({
   released: maybe(fenceObject),
   differs: maybe(v.object({ actor: peerId, replicas: maybe(replicas) })),
 })
-const grant = v.tuple({ actor: peerId, life: count, id: count, name, fence, round: maybe(count), replica })
+const grant = v.tuple({ actor: peerId, life: count, id: count, name, fence, round: count, replica })
 const answer = v.variant('outcome', [
   v.tuple({ id: count, outcome: v.oneOf('held'), fence }),
   v.tuple({ id: count, outcome: v.oneOf('waits', 'lost'), holder: v.nullable(peerId) }),
@@ -209,12 +210,12 @@ const message = v.variant('type', [
     arbiter: token,
     answers: v.list(answer, coreLimits.claimsPerActor),
     tallies: v.optional(v.list(tally, coreLimits.claimsPerActor)),
-    missing: v.optional(v.nullable(v.text(1, coreLimits.missingText))),
+    missing: v.nullable(v.text(1, coreLimits.missingText)),
   }),
   v.object({
     type: v.oneOf('books'),
     token,
     grants: v.list(grant, coreLimits.handedClaims),
-    released: v.optional(v.list(fenceObject, coreLimits.releases)),
+    released: v.list(fenceObject, coreLimits.releases),
   }),
 ])

@@ -27,7 +27,7 @@ export interface PersistedVotes {
   readonly settled: boolean
   /** New votes are allowed only in higher terms. */
   readonly term: number
-  /** The highest term offset seen. Releases up to 0.6.0 store none. */
+  /** The highest term offset seen. A stored vote may lack it. */
   readonly offset?: number | undefined
   /** The candidate that got the vote in that term. */
   readonly candidate: { readonly peerId: string; readonly inc: number } | null

@@ -1,4 +1,4 @@
-import type { Profile, ProfileName } from '../../records/profile.ts'
+import type { Profile } from '../../records/profile.ts'
 import type { ActorRecord, ActorStatus } from '../../records/record.ts'
 import { Arrivals } from './arrivals.ts'
 import { ClaimState } from './claim-state.ts'
@@ -112,17 +112,6 @@ export interface Dial {
   helper?: string
 }
 
-/** A root of a release that does not adapt its leases to other profiles. */
-interface OlderRoot {
-  readonly inc: number
-  /** Undefined until it has answered. */
-  profile: ProfileName | undefined
-  /** The link on which it was last asked. */
-  askedOn: NeighbourLink | undefined
-  /** When none of its leases can be left; Infinity while it lives. */
-  readonly until: number
-}
-
 /** Facts queued for the next batch. */
 class Outbox {
   /** For the whole mesh, by subject. */
@@ -180,14 +169,14 @@ export class CoreState {
   readonly liveness = new Liveness()
   /** Records of these peers and their descendants are ignored. */
   banned: ReadonlySet<string> = new Set()
+  /** By actor: the incarnation whose release is below the floor. Its records and messages are ignored. */
+  readonly tooOld = new Map<string, number>()
   /** Children known to have exited, regardless of records that arrive later. */
   readonly exited = new Set<string>()
   /** By root: the incarnation whose process is known to have exited. */
   readonly exitedRoots = new Map<string, number>()
   readonly outbox = new Outbox()
   readonly arrivals = new Arrivals()
-  /** Roots whose records name no profile. */
-  readonly olderRoots = new Map<string, OlderRoot>()
   readonly election = new Election()
   readonly claims = new ClaimState()
   readonly timers = new Map<TimerName, number>()
@@ -206,8 +195,8 @@ export class CoreState {
   }
 }
 
-/** The context of one `step`. */
-export interface Turn {
+/** The context in which the core handles one input. */
+export interface Step {
   readonly state: CoreState
   readonly now: number
   readonly rng: () => number
@@ -227,33 +216,33 @@ export function ownRecord(state: CoreState): ActorRecord {
 }
 
 /** Sends a message to a neighbour, or drops it if there is no link. */
-export function send({ state, effects }: Turn, to: string, message: Message): void {
+export function send({ state, effects }: Step, to: string, message: Message): void {
   if (state.links.has(to)) effects.push({ type: 'send', to, message: withTermOffset(state.election, message) })
 }
 
 /** Drops a link. Its connection stays open for calls, unless it is unresponsive. */
-export function dropLink({ state, effects }: Turn, peerId: string, unresponsive = false): void {
+export function dropLink({ state, effects }: Step, peerId: string, unresponsive = false): void {
   if (state.links.delete(peerId)) effects.push({ type: 'drop', peerId, unresponsive })
 }
 
-export function emit({ effects }: Turn, event: Event): void {
+export function emit({ effects }: Step, event: Event): void {
   effects.push({ type: 'emit', event })
 }
 
 /** Sets a timer, unless it is set to that time already. */
-export function setTimer({ state, effects }: Turn, name: TimerName, at: number): void {
+export function setTimer({ state, effects }: Step, name: TimerName, at: number): void {
   if (state.timers.get(name) === at) return
   state.timers.set(name, at)
   effects.push({ type: 'setTimer', name, at })
 }
 
 /** Sets a timer, unless it is due by that time already. */
-export function setTimerBy(turn: Turn, name: TimerName, at: number): void {
-  if (at < (turn.state.timers.get(name) ?? Infinity)) setTimer(turn, name, at)
+export function setTimerBy(step: Step, name: TimerName, at: number): void {
+  if (at < (step.state.timers.get(name) ?? Infinity)) setTimer(step, name, at)
 }
 
 /** Clears a timer that is set. */
-export function clearTimer({ state, effects }: Turn, name: TimerName): void {
+export function clearTimer({ state, effects }: Step, name: TimerName): void {
   if (state.timers.delete(name)) effects.push({ type: 'clearTimer', name })
 }
 

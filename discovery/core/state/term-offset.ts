@@ -4,10 +4,10 @@ import type { Message } from './messages.ts'
 /*
  * Terms start at 1 again when all roots have restarted. So that fencing tokens do not, their terms add an offset: the
  * wall clock in milliseconds at the mesh's first election. An election takes longer than a millisecond, so a later mesh
- * starts above all terms of an earlier one. A mesh that an older release began has offset 0. A later clock counts only
- * if its machine has seen a higher offset.
+ * starts above all terms of an earlier one. A mesh whose stored votes have terms and no offset keeps offset 0. A later
+ * clock counts only if its machine has seen a higher offset.
  *
- * The offset travels beside the term, because older releases accept only small jumps of terms. Every actor keeps the
+ * The offset travels beside the term, because voters accept only small jumps of terms. Every actor keeps the
  * highest that it has seen. An arbiter keeps the one that it was elected with, which its voters know and none exceeds.
  */
 

@@ -44,14 +44,13 @@ export function majority(size: number): number {
 /** A claim's fencing token: the granting arbiter's token and the grant's sequence number. */
 export interface Fence extends Token {
   readonly serial: number
-  /** That arbiter's term offset. Releases up to 0.6.0 drop it. */
-  readonly offset?: number | undefined
+  /** That arbiter's term offset. */
+  readonly offset: number
 }
 
 /** Orders fences: by the arbiters' offsets and tokens, then by serial. No two grants have the same. */
 export function compareFences(a: Fence, b: Fence): number {
-  const byOffset = a.offset === undefined || b.offset === undefined ? 0 : publicTerm(a) - publicTerm(b)
-  return byOffset || compareTokens(a, b) || a.serial - b.serial
+  return publicTerm(a) - publicTerm(b) || compareTokens(a, b) || a.serial - b.serial
 }
 
 export function isSameFence(a: Fence, b: Fence | undefined): boolean {
@@ -59,6 +58,6 @@ export function isSameFence(a: Fence, b: Fence | undefined): boolean {
 }
 
 /** The term of a fence as users see it, which also rises when the mesh restarts. */
-export function publicTerm({ term, offset = 0 }: Fence): number {
+export function publicTerm({ term, offset }: Fence): number {
   return term + offset
 }

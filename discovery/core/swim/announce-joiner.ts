@@ -3,7 +3,7 @@ import type { Merge } from '../registry/change.ts'
 import type { VerifiedRecord } from '../registry/fact.ts'
 import { compareVersions } from '../registry/version.ts'
 import { enqueue } from '../state/outbox.ts'
-import { type CoreState, ownRecord, type Turn } from '../state/state.ts'
+import { type CoreState, ownRecord, type Step } from '../state/state.ts'
 
 /*
  * A new root often publishes its record before it has a link, so that the gossip reaches no root. In a large mesh each
@@ -15,15 +15,15 @@ const seedDelay = 1
 const neighbourDelay = 10
 
 /** Queues the record that a root has sent of itself, if that root is new. */
-export function announceJoiner(turn: Turn, known: VerifiedRecord, { changes }: Merge): void {
-  const { state, rng } = turn
+export function announceJoiner(step: Step, known: VerifiedRecord, { changes }: Merge): void {
+  const { state, rng } = step
   const { rings } = state.liveness
   const { peerId, parent, rev } = known.record
   const areRoots = parent === undefined && ownRecord(state).parent === undefined
   const isNew = rev === 0 && changes[0]?.type === 'up'
   if (!areRoots || !isNew || !rings.isLarge) return
   const isNeighbour = rings.neighbours(() => state.registry.roots()).has(peerId)
-  enqueue(turn, 'mesh', { kind: 'record', known }, (isNeighbour ? neighbourDelay : seedDelay) * (1 + rng()))
+  enqueue(step, 'mesh', { kind: 'record', known }, (isNeighbour ? neighbourDelay : seedDelay) * (1 + rng()))
 }
 
 /** Drops a queued announcement, because another root has gossiped that record. */

@@ -4,20 +4,20 @@ import type { ActorRecord } from '../../records/record.ts'
 import { areLocal, dialLost, keepAddresses } from './lost-roots.ts'
 import { dialTimeoutOf } from './overload.ts'
 import { childLinks } from '../state/outbox.ts'
-import { setTimer, clearTimer, emit, ownRecord, type Dial, type Turn } from '../state/state.ts'
+import { setTimer, clearTimer, emit, ownRecord, type Dial, type Step } from '../state/state.ts'
 import { accuse } from './suspicion.ts'
 import { declareDead } from './verdict.ts'
 import { sameStrings } from '../registry/version.ts'
 import { trimLinks } from './wanted-links.ts'
 
 /** Starts the dials that are due, a few at a time, and sets the timer for the next. */
-export function planDials(turn: Turn): void {
-  const { state, now, rng } = turn
+export function planDials(step: Step): void {
+  const { state, now, rng } = step
   if (state.leaving) return
   for (const dial of state.dials.values()) {
     if (dial.deadline === undefined || now < dial.deadline) continue
     dial.deadline = undefined
-    onFailed(turn, dial, rng())
+    onFailed(step, dial, rng())
   }
   // A wider reach needs more dials, most of which fail.
   const atOnce = state.limits.dials * state.liveness.rings.reach
@@ -32,36 +32,36 @@ export function planDials(turn: Turn): void {
     const held = enough && dial.inc === undefined && !(onlyJoiners && !state.registry.hasRoot(dial.peerId))
     if (dial.deadline === undefined && now >= dial.nextAt && !held && (dial.urgent || busy < atOnce)) {
       if (!dial.urgent) busy++
-      const within = dialTimeoutOf(turn)
+      const within = dialTimeoutOf(step)
       dial.deadline = now + within * 2
-      turn.effects.push({ type: 'dial', peerId: dial.peerId, addrs: dial.addrs, within })
+      step.effects.push({ type: 'dial', peerId: dial.peerId, addrs: dial.addrs, within })
     }
     // A dial that is due but blocked starts when another ends.
     next = Math.min(next, dial.deadline ?? (dial.nextAt > now ? dial.nextAt : Infinity))
   }
-  next = Math.min(next, dialLost(turn), trimLinks(turn))
-  if (next === Infinity) clearTimer(turn, 'links')
-  else setTimer(turn, 'links', next)
+  next = Math.min(next, dialLost(step), trimLinks(step))
+  if (next === Infinity) clearTimer(step, 'links')
+  else setTimer(step, 'links', next)
 }
 
 /** For a joining root that no seed has answered. Hosts that are switched off would hold all dials until it gives up. */
-export function dialMoreSeeds(turn: Turn): void {
-  const { state } = turn
+export function dialMoreSeeds(step: Step): void {
+  const { state } = step
   if (state.joined || state.links.values().some(({ joining }) => joining === undefined)) return
   const untried = [...state.dials.values()].filter(({ deadline, failures }) => deadline === undefined && failures === 0)
   if (untried.length === 0) return
   for (const dial of untried.slice(0, state.limits.dials)) dial.urgent = true
-  planDials(turn)
+  planDials(step)
 }
 
 /** @param first dial at once, because the peer does not know that a link is wanted */
-export function wantRoot(turn: Turn, { peerId, addrs, inc }: ActorRecord, first: boolean): void {
-  const { state, now } = turn
+export function wantRoot(step: Step, { peerId, addrs, inc }: ActorRecord, first: boolean): void {
+  const { state, now } = step
   if (addrs.length === 0) return
   const dial = state.dials.get(peerId)
   if (dial === undefined) {
     addDial(
-      turn,
+      step,
       peerId,
       addrs,
       inc,
@@ -74,21 +74,21 @@ export function wantRoot(turn: Turn, { peerId, addrs, inc }: ActorRecord, first:
  * Handles a refused dial. Repeated refusals declare the root dead, which it can refute. They end no lease, because a
  * firewall can refuse too. A root that has refuted such a verdict is behind one, and is left to the probes.
  */
-export function onRefused(turn: Turn, dial: Dial): void {
-  const { state, now, rng } = turn
+export function onRefused(step: Step, dial: Dial): void {
+  const { state, now, rng } = step
   const own = ownRecord(state)
   const { refusedBy } = state.liveness
   // If the parent is dead, the orphan guard ends this process.
   if (dial.peerId === own.parent || (dial.inc !== undefined && refusedBy.get(dial.peerId) === dial.inc)) {
-    onFailed(turn, dial, rng())
+    onFailed(step, dial, rng())
     return
   }
   if (dial.inc === undefined) {
-    dropSeed(turn, dial, 'refused')
+    dropSeed(step, dial, 'refused')
     return
   }
-  if (mayBeElsewhere(turn, dial)) {
-    onFailed(turn, dial, rng())
+  if (mayBeElsewhere(step, dial)) {
+    onFailed(step, dial, rng())
     return
   }
   dial.refusals++
@@ -99,49 +99,49 @@ export function onRefused(turn: Turn, dial: Dial): void {
   refusedBy.set(dial.peerId, dial.inc)
   evictOldest(refusedBy, state.limits.lost)
   const record = state.registry.get(dial.peerId)
-  if (record !== undefined) declareDead(turn, record)
+  if (record !== undefined) declareDead(step, record)
 }
 
 /**
  * Whether a refusal may only mean that a root's loopback port is on another machine, as that of a program on a laptop.
  * After a closed connection or another's notice, there is more reason to think it dead.
  */
-function mayBeElsewhere({ state }: Turn, { addrs, urgent, verify }: Dial): boolean {
+function mayBeElsewhere({ state }: Step, { addrs, urgent, verify }: Dial): boolean {
   if (urgent || verify || !areLocal(addrs)) return false
   return [...state.registry.roots()].some((root) => !areLocal(root.addrs))
 }
 
 /** Handles a dial that failed although the peer may be alive. */
-export function onFailed(turn: Turn, dial: Dial, chance: number): void {
-  const { state, now } = turn
+export function onFailed(step: Step, dial: Dial, chance: number): void {
+  const { state, now } = step
   if (dial.verify) {
     const record = state.registry.get(dial.peerId)
     dial.verify = false
-    if (record !== undefined) accuse(turn, record)
+    if (record !== undefined) accuse(step, record)
     // The review drops this dial unless the root is a wanted neighbour.
-    turn.review = true
+    step.review = true
   }
   dial.urgent = false
   dial.refusals = 0
   dial.failures++
   if (dial.inc === undefined && dial.peerId !== ownRecord(state).parent && dial.failures >= state.limits.seedTries) {
-    dropSeed(turn, dial, 'failed')
+    dropSeed(step, dial, 'failed')
     return
   }
   const { min, max } = state.profile.dialBackoff
   dial.nextAt = now + equalJitter(backoffMs(dial.failures - 1, min, max), chance)
 }
 
-function dropSeed(turn: Turn, { peerId, addrs }: Dial, outcome: 'refused' | 'failed'): void {
-  const { state } = turn
+function dropSeed(step: Step, { peerId, addrs }: Dial, outcome: 'refused' | 'failed'): void {
+  const { state } = step
   state.dials.delete(peerId)
   // The seed may be partitioned. Keep its addresses, or the two would never meet.
-  if (outcome === 'failed') keepAddresses(turn, { peerId, addrs })
-  emit(turn, { type: 'seedLost', peerId, outcome })
+  if (outcome === 'failed') keepAddresses(step, { peerId, addrs })
+  emit(step, { type: 'seedLost', peerId, outcome })
 }
 
 export function addDial(
-  turn: Turn,
+  step: Step,
   peerId: string,
   addrs: readonly string[],
   inc: number | undefined,
@@ -160,7 +160,7 @@ export function addDial(
     verify: false,
     answered: false,
   }
-  turn.state.dials.set(peerId, dial)
+  step.state.dials.set(peerId, dial)
   return dial
 }
 

@@ -1,4 +1,4 @@
-import { setTimer, type CoreState, type Turn } from '../state/state.ts'
+import { setTimer, type CoreState, type Step } from '../state/state.ts'
 
 /*
  * Lifeguard's local health (Dadgar, Phillips and Currey, arXiv 1707.00788). An actor that gets no answers or runs late
@@ -42,13 +42,13 @@ function isAlone({ liveness }: CoreState): boolean {
 }
 
 /** Probes fail, and no root has sent anything for the longest suspicion timeout. */
-export function isIsolated(turn: Turn): boolean {
-  const { liveness, profile } = turn.state
-  return isAlone(turn.state) && turn.now - liveness.health.heardAt >= profile.suspicion.max * MAX_SUSPICION_MULTIPLIER
+export function isIsolated(step: Step): boolean {
+  const { liveness, profile } = step.state
+  return isAlone(step.state) && step.now - liveness.health.heardAt >= profile.suspicion.max * MAX_SUSPICION_MULTIPLIER
 }
 
 /** Records that a message arrived. */
-export function noteHeard({ state, now }: Turn, from: string): void {
+export function noteHeard({ state, now }: Step, from: string): void {
   // A child on the same machine says nothing about the network.
   if (state.registry.stored(from)?.record.parent === undefined) state.liveness.health.heardAt = now
 }
@@ -71,7 +71,7 @@ export function recover({ liveness }: CoreState, by: number): void {
  * After repeated episodes an actor must stay healthy for increasingly long first, like BGP's route flap damping (RFC
  * 2439). Otherwise it would be added and removed for ever.
  */
-export function noteAnswer({ state, now }: Turn, answered: boolean, targets: number): boolean {
+export function noteAnswer({ state, now }: Step, answered: boolean, targets: number): boolean {
   const { health } = state.liveness
   health.answerRate += (Number(answered) - health.answerRate) / Math.max(memoryProbes, targets * memoryRounds)
   if (health.answerRate < cutOffBelow && !health.cutOff) {
@@ -108,8 +108,8 @@ function probation({ profile, liveness }: CoreState): number {
  * A late timer means that this process was paused or blocked. Answers may be waiting in its buffers, so deadlines are
  * extended by the lag and no peer is accused on waking.
  */
-export function noteLag(turn: Turn, dueAt: number): void {
-  const { state, now } = turn
+export function noteLag(step: Step, dueAt: number): void {
+  const { state, now } = step
   const { health, probes, suspicions } = state.liveness
   const { timeout } = state.profile.probe
   const lag = now - Math.max(dueAt, health.lagSeenAt)
@@ -124,5 +124,5 @@ export function noteLag(turn: Turn, dueAt: number): void {
     suspicion.deadline += lag
   }
   const due = state.timers.get('suspicion')
-  if (due !== undefined) setTimer(turn, 'suspicion', due + lag)
+  if (due !== undefined) setTimer(step, 'suspicion', due + lag)
 }

@@ -1,7 +1,7 @@
 import type { Digest } from '../registry/fact.ts'
 import type { DialOutcome } from '../state/input.ts'
 import { enqueue } from '../state/outbox.ts'
-import type { CoreState, NeighbourLink, Turn } from '../state/state.ts'
+import type { CoreState, NeighbourLink, Step } from '../state/state.ts'
 
 /*
  * A root that has lost most of its mesh was probably cut off, and has declared live roots dead. If it spread those
@@ -16,8 +16,8 @@ const mostOfAMesh = 2
  * Whether to postpone syncing with a neighbour that sees more actors, because this root has lost most of its mesh. The
  * neighbour's view proves nothing: it may be cut off too and not have noticed yet.
  */
-export function shouldDeferSync(turn: Turn, link: NeighbourLink, digest: Digest): boolean {
-  const { state, now } = turn
+export function shouldDeferSync(step: Step, link: NeighbourLink, digest: Digest): boolean {
+  const { state, now } = step
   if (!hasLostMostRoots(state) || digest.count <= state.registry.digest.count) {
     link.ahead = undefined
     return false
@@ -27,22 +27,22 @@ export function shouldDeferSync(turn: Turn, link: NeighbourLink, digest: Digest)
   if (state.sample === undefined) {
     state.sample = { open: new Set(), balance: 0 }
     state.lostAt = now
-    turn.review = true
+    step.review = true
   }
   return true
 }
 
 /** Records the result of dialling a lost root. Returns true if that decides the sample. */
-export function noteSample(turn: Turn, peerId: string, outcome: DialOutcome): boolean {
-  const { sample } = turn.state
+export function noteSample(step: Step, peerId: string, outcome: DialOutcome): boolean {
+  const { sample } = step.state
   if (sample?.open.delete(peerId) !== true) return false
   sample.balance += outcome === 'reached' ? 1 : -1
-  return reviewSample(turn)
+  return reviewSample(step)
 }
 
 /** Decides the sample once the pending dials cannot change the result. */
-export function reviewSample(turn: Turn): boolean {
-  const { state } = turn
+export function reviewSample(step: Step): boolean {
+  const { state } = step
   const { sample, links, lost, registry, counters, own } = state
   if (sample === undefined) return false
   const isBack = sample.balance > sample.open.size
@@ -53,7 +53,7 @@ export function reviewSample(turn: Turn): boolean {
   counters.returns++
   for (const peerId of lost.keys()) registry.revive(peerId)
   // Republish: an earlier refutation may have reached only this side of the partition.
-  if (own !== undefined) enqueue(turn, 'mesh', { kind: 'record', known: own })
+  if (own !== undefined) enqueue(step, 'mesh', { kind: 'record', known: own })
   return true
 }
 

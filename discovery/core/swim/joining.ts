@@ -1,5 +1,5 @@
 import type { Facts } from '../state/messages.ts'
-import { type NeighbourLink, send, setTimer, type Turn } from '../state/state.ts'
+import { type NeighbourLink, send, setTimer, type Step } from '../state/state.ts'
 import { startPull } from './pull.ts'
 import { join, partnersOf, pullFromAnyone } from './sync.ts'
 
@@ -18,74 +18,74 @@ const MAX_JOINER_HOPS = 6
 const SLOW_SEED_WAITS = 4
 
 /** Begins to wait for a first sync, or waits on. */
-export function awaitJoin(turn: Turn): void {
-  const { state, now } = turn
+export function awaitJoin(step: Step): void {
+  const { state, now } = step
   const retryAt = now + state.profile.joinRetry
-  setTimer(turn, 'join', now < state.joinBy ? Math.min(retryAt, state.joinBy) : retryAt)
+  setTimer(step, 'join', now < state.joinBy ? Math.min(retryAt, state.joinBy) : retryAt)
 }
 
 /** Tries once more to get the first sync, or gives up waiting. */
-export function onJoinTimer(turn: Turn): void {
-  const { state, now } = turn
+export function onJoinTimer(step: Step): void {
+  const { state, now } = step
   if (state.joined) return
   if (now >= state.joinBy + (SLOW_SEED_WAITS - 1) * state.profile.joinWait) {
-    joinWithoutMesh(turn)
+    joinWithoutMesh(step)
     return
   }
   // A neighbour that has not answered yet may be gone.
   for (const [peerId, pull] of state.pulls) if (!pull.answered) state.pulls.delete(peerId)
-  pullFromAnyone(turn)
-  awaitJoin(turn)
+  pullFromAnyone(step)
+  awaitJoin(step)
 }
 
 /** A search for seeds has ended. The seeds that it found have been added. */
-export function onSearched({ state }: Turn): void {
+export function onSearched({ state }: Step): void {
   if (!state.joined) state.searches--
 }
 
 /** Notes whether a neighbour is still joining, and syncs with one that has just joined. */
-export function onJoining(turn: Turn, from: string, { joining }: Facts): void {
-  const link = turn.state.links.get(from)
+export function onJoining(step: Step, from: string, { joining }: Facts): void {
+  const link = step.state.links.get(from)
   if (link === undefined || joining === undefined) return
   link.joining = joining === false ? undefined : joining
-  if (joining !== false || turn.state.joined) return
+  if (joining !== false || step.state.joined) return
   link.pullAt = -Infinity
-  startPull(turn, from)
+  startPull(step, from)
 }
 
 /** Joins if no seed is open any more, and tells the neighbours how far this root is. */
-export function reviewJoin(turn: Turn): void {
-  const { state } = turn
+export function reviewJoin(step: Step): void {
+  const { state } = step
   if (state.joinBy === Infinity) return
-  noteSilence(turn)
-  const hops = state.joined ? Infinity : hopsToOpenSeed(turn)
-  if (!state.joined && hops > MAX_JOINER_HOPS) joinWithoutMesh(turn)
+  noteSilence(step)
+  const hops = state.joined ? Infinity : hopsToOpenSeed(step)
+  if (!state.joined && hops > MAX_JOINER_HOPS) joinWithoutMesh(step)
   const joining = state.joined ? undefined : hops
   for (const [peerId, link] of state.links) {
     if (link.toldJoining === joining) continue
     link.toldJoining = joining
-    send(turn, peerId, { type: 'facts', facts: [], claim: null, joining: joining ?? false })
+    send(step, peerId, { type: 'facts', facts: [], claim: null, joining: joining ?? false })
   }
   if (state.joined) state.joinBy = Infinity
 }
 
 /** Even on one machine, a silent seed may be a frozen root whose claims are held. */
-function noteSilence({ state, now }: Turn): void {
+function noteSilence({ state, now }: Step): void {
   if (!state.joined && now >= state.joinBy) state.claims.mayHaveRival = true
 }
 
-function joinWithoutMesh(turn: Turn): void {
-  noteSilence(turn)
-  join(turn, !turn.state.links.values().some(({ joining }) => joining !== undefined))
+function joinWithoutMesh(step: Step): void {
+  noteSilence(step)
+  join(step, !step.state.links.values().some(({ joining }) => joining !== undefined))
 }
 
-function hopsToOpenSeed(turn: Turn): number {
-  const links = partnersOf(turn).flatMap((peerId) => turn.state.links.get(peerId) ?? [])
-  if (hasOpenSeed(turn, links)) return 0
+function hopsToOpenSeed(step: Step): number {
+  const links = partnersOf(step).flatMap((peerId) => step.state.links.get(peerId) ?? [])
+  if (hasOpenSeed(step, links)) return 0
   return 1 + Math.min(...links.map(({ joining = 0 }) => joining))
 }
 
-function hasOpenSeed({ state, now }: Turn, links: readonly NeighbourLink[]): boolean {
+function hasOpenSeed({ state, now }: Step, links: readonly NeighbourLink[]): boolean {
   if (links.some(({ joining }) => joining === undefined)) return true
   // The other joiners answer for the roots that they have told of.
   const dials = [...state.dials.values()].filter(({ peerId }) => links.length === 0 || !state.registry.hasRoot(peerId))

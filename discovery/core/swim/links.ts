@@ -10,7 +10,7 @@ import { notifySuspect } from './probes.ts'
 import { startPull } from './pull.ts'
 import { onLinked } from './indirect-probes.ts'
 import { RINGS } from '../state/rings.ts'
-import { clearTimer, NeighbourLink, ownRecord, type Turn } from '../state/state.ts'
+import { clearTimer, NeighbourLink, ownRecord, type Step } from '../state/state.ts'
 import { syncWithParent, startSync } from './sync.ts'
 import { sameStrings } from '../registry/version.ts'
 import { wantedLinks } from './wanted-links.ts'
@@ -25,8 +25,8 @@ import { wantedLinks } from './wanted-links.ts'
 const FIRST_WATCHERS = 2
 
 /** Adds seeds. */
-export function addPeers(turn: Turn, peers: readonly PeerHint[]): void {
-  const { state, now } = turn
+export function addPeers(step: Step, peers: readonly PeerHint[]): void {
+  const { state, now } = step
   const own = ownRecord(state)
   state.hasSeeds = true
   for (const { peerId, addrs, eager } of peers) {
@@ -35,62 +35,62 @@ export function addPeers(turn: Turn, peers: readonly PeerHint[]): void {
     const dial = state.dials.get(peerId)
     if (dial !== undefined) {
       if (dial.inc === undefined) moveTo(dial, addrs, undefined, now)
-      else keepHint(turn, peerId, addrs, dial.addrs)
+      else keepHint(step, peerId, addrs, dial.addrs)
       continue
     }
     const record = state.registry.get(peerId)
     if (record !== undefined && own.parent === undefined) {
-      keepHint(turn, peerId, addrs, record.addrs)
+      keepHint(step, peerId, addrs, record.addrs)
       continue
     }
-    if (peerId !== own.parent && seedsOf(turn) >= state.limits.seeds) continue
+    if (peerId !== own.parent && seedsOf(step) >= state.limits.seeds) continue
     const first = eager === true || peerId === own.parent || own.peerId < peerId
-    addDial(turn, peerId, addrs, undefined, now + (first ? 0 : state.profile.dialFallback) + dialJitter(turn, eager))
+    addDial(step, peerId, addrs, undefined, now + (first ? 0 : state.profile.dialFallback) + dialJitter(step, eager))
   }
-  planDials(turn)
+  planDials(step)
 }
 
 /** A seed has completed the handshake, so it is a living member. */
-export function onAnswered({ state }: Turn, peerId: string): void {
+export function onAnswered({ state }: Step, peerId: string): void {
   const dial = state.dials.get(peerId)
   if (dial !== undefined) dial.answered = true
 }
 
 /** A neighbour's stream is up. */
-export function onConnected(turn: Turn, peerId: string, isRemote: boolean): void {
-  const { state } = turn
+export function onConnected(step: Step, peerId: string, isRemote: boolean): void {
+  const { state } = step
   const own = ownRecord(state)
   if (peerId === own.peerId || (state.links.size >= state.limits.links && !state.links.has(peerId))) return
   const dial = state.dials.get(peerId)
   const seed = dial !== undefined && dial.inc === undefined ? dial.addrs : state.links.get(peerId)?.seed
   state.links.set(peerId, new NeighbourLink(seed, isRemote))
   state.dials.delete(peerId)
-  turn.review = true
+  step.review = true
   if (peerId === own.parent) state.parentLinks++
-  onLinked(turn, peerId)
-  onClaimLink(turn, peerId)
-  notifySuspect(turn, peerId)
+  onLinked(step, peerId)
+  onClaimLink(step, peerId)
+  notifySuspect(step, peerId)
   const record = state.registry.get(peerId)
   if (own.parent !== undefined) {
-    if (peerId === own.parent) syncWithParent(turn, peerId)
+    if (peerId === own.parent) syncWithParent(step, peerId)
   } else if (record?.parent === undefined && (record === undefined || !state.joined || own.peerId < peerId)) {
-    startSync(turn, peerId)
+    startSync(step, peerId)
   }
 }
 
 /** A link that began through a relay has become direct. */
-export function onMovedRemote({ state }: Turn, peerId: string): void {
+export function onMovedRemote({ state }: Step, peerId: string): void {
   const link = state.links.get(peerId)
   if (link !== undefined) link.isRemote = true
 }
 
 /** A neighbour's last connection closed. */
-export function onDisconnected(turn: Turn, peerId: string): void {
-  const { state, now } = turn
+export function onDisconnected(step: Step, peerId: string): void {
+  const { state, now } = step
   const link = state.links.get(peerId)
   if (link === undefined) return
   state.links.delete(peerId)
-  turn.review = true
+  step.review = true
   // While the link seemed open, the suspect was not verified by a dial.
   if (state.liveness.suspicions.has(peerId)) state.liveness.toVerify.add(peerId)
   const own = ownRecord(state)
@@ -98,14 +98,14 @@ export function onDisconnected(turn: Turn, peerId: string): void {
   const record = state.registry.get(peerId)
   if (own.parent !== undefined) {
     const addrs = record?.addrs ?? state.parentAddrs
-    if (peerId === own.parent && addrs.length > 0) addDial(turn, peerId, addrs, undefined, now)
-  } else if (record !== undefined && record.parent === undefined && wantedLinks(turn).has(peerId)) {
-    addDial(turn, peerId, record.addrs, record.inc, now + redialDelay(turn, peerId)).urgent = true
+    if (peerId === own.parent && addrs.length > 0) addDial(step, peerId, addrs, undefined, now)
+  } else if (record !== undefined && record.parent === undefined && wantedLinks(step).has(peerId)) {
+    addDial(step, peerId, record.addrs, record.inc, now + redialDelay(step, peerId)).urgent = true
   } else if (record === undefined && link.seed !== undefined && state.registry.tombstone(peerId)?.state !== 'left') {
     // A seed disconnected before it sent its record.
-    addDial(turn, peerId, link.seed, undefined, now)
+    addDial(step, peerId, link.seed, undefined, now)
   }
-  planDials(turn)
+  planDials(step)
 }
 
 /**
@@ -113,22 +113,22 @@ export function onDisconnected(turn: Turn, peerId: string): void {
  * involves several relays. So in a large mesh its first watchers check it, and its other neighbours follow ring by
  * ring if no verdict comes. Links for elections and claims cannot wait.
  */
-function redialDelay(turn: Turn, peerId: string): number {
-  const { state, rng } = turn
+function redialDelay(step: Step, peerId: string): number {
+  const { state, rng } = step
   const { liveness, registry, profile } = state
   const turnsBefore = liveness.rings.ringOf(peerId, () => registry.roots()) - FIRST_WATCHERS + 1
-  const isNeeded = electorsToLink(state).includes(peerId) || claimLinks(turn).includes(peerId)
+  const isNeeded = electorsToLink(state).includes(peerId) || claimLinks(step).includes(peerId)
   if (liveness.rings.isLarge && turnsBefore > 0 && !isNeeded) return (turnsBefore + rng()) * profile.dialFallback
   // Both sides may redial. A head start avoids a duplicate connection.
   return ownRecord(state).peerId < peerId ? 0 : profile.grace / 4
 }
 
-export function onDialled(turn: Turn, peerId: string, outcome: DialOutcome): void {
-  const { state, now, rng } = turn
-  if (noteSample(turn, peerId, outcome)) pullFromAhead(turn)
+export function onDialled(step: Step, peerId: string, outcome: DialOutcome): void {
+  const { state, now, rng } = step
+  if (noteSample(step, peerId, outcome)) pullFromAhead(step)
   const dial = state.dials.get(peerId)
   if (dial === undefined) {
-    if (outcome === 'refused') onLostRefused(turn, peerId)
+    if (outcome === 'refused') onLostRefused(step, peerId)
   } else if (dial.deadline !== undefined) {
     dial.deadline = undefined
     if (dial.outdated) {
@@ -137,39 +137,39 @@ export function onDialled(turn: Turn, peerId: string, outcome: DialOutcome): voi
     } else if (outcome === 'reached') {
       dial.verify = false
       // The stream should follow at once. Schedule a retry in case it does not.
-      onFailed(turn, dial, 1)
+      onFailed(step, dial, 1)
       dial.nextAt = Math.max(dial.nextAt, now + state.profile.dialTimeout)
-    } else if (outcome === 'refused') onRefused(turn, dial)
+    } else if (outcome === 'refused') onRefused(step, dial)
     // The next dial waits for the same search.
     else if (outcome === 'undecided') dial.nextAt = now
-    else onFailed(turn, dial, rng())
+    else onFailed(step, dial, rng())
   }
-  planDials(turn)
+  planDials(step)
 }
 
 /** Resumes a sync that was postponed during sampling. */
-function pullFromAhead(turn: Turn): void {
-  for (const [peerId, { ahead, differs }] of turn.state.links)
-    if (ahead !== undefined && startPull(turn, peerId, differs?.theirs)) return
+function pullFromAhead(step: Step): void {
+  for (const [peerId, { ahead, differs }] of step.state.links)
+    if (ahead !== undefined && startPull(step, peerId, differs?.theirs)) return
 }
 
 /** Dials the wanted neighbours and cancels other dials. */
-export function reviewLinks(turn: Turn): void {
-  const { state } = turn
+export function reviewLinks(step: Step): void {
+  const { state } = step
   const own = ownRecord(state)
   if (state.leaving) {
     state.dials.clear()
-    clearTimer(turn, 'links')
+    clearTimer(step, 'links')
     return
   }
   if (own.parent === undefined) {
-    takeHints(turn)
-    verifyLateDeaths(turn)
-    const claimed = claimLinks(turn)
-    const wanted = wantedLinks(turn)
+    takeHints(step)
+    verifyLateDeaths(step)
+    const claimed = claimLinks(step)
+    const wanted = wantedLinks(step)
     for (const peerId of wanted) {
       const root = state.links.has(peerId) ? undefined : state.registry.get(peerId)
-      if (root !== undefined) wantRoot(turn, root, claimed.includes(peerId))
+      if (root !== undefined) wantRoot(step, root, claimed.includes(peerId))
     }
     for (const [peerId, { inc, verify: verifies }] of state.dials) {
       const root = state.registry.get(peerId)
@@ -181,60 +181,60 @@ export function reviewLinks(turn: Turn): void {
         state.dials.delete(peerId)
     }
   }
-  planDials(turn)
+  planDials(step)
 }
 
 /** Dials a root that may be dead until it is reached, suspected or declared dead. */
-export function verify(turn: Turn, { peerId, addrs, inc }: ActorRecord): void {
-  const { state, now } = turn
+export function verify(step: Step, { peerId, addrs, inc }: ActorRecord): void {
+  const { state, now } = step
   if (addrs.length === 0) return
-  const dial = state.dials.get(peerId) ?? addDial(turn, peerId, addrs, inc, now)
+  const dial = state.dials.get(peerId) ?? addDial(step, peerId, addrs, inc, now)
   dial.verify = true
   if (dial.deadline === undefined) dial.nextAt = now
-  planDials(turn)
+  planDials(step)
 }
 
 /**
  * Dials roots with late death notices. Most are dead and refuse at once, which saves the suspicion timeout. Many
  * notices at once indicate a healed partition, whose roots are alive, so they are not dialled.
  */
-function verifyLateDeaths(turn: Turn): void {
-  const { liveness, links, registry, limits } = turn.state
+function verifyLateDeaths(step: Step): void {
+  const { liveness, links, registry, limits } = step.state
   const toVerify = [...liveness.toVerify]
   liveness.toVerify.clear()
   if (toVerify.length > limits.dials) return
   for (const peerId of toVerify) {
     const root = links.has(peerId) ? undefined : registry.get(peerId)
-    if (root !== undefined) verify(turn, root)
+    if (root !== undefined) verify(step, root)
   }
 }
 
 /** Keeps seed addresses that differ from the record. The root may have restarted unnoticed. */
-function keepHint({ state }: Turn, peerId: string, addrs: readonly string[], known: readonly string[]): void {
+function keepHint({ state }: Step, peerId: string, addrs: readonly string[], known: readonly string[]): void {
   if (sameStrings(addrs, known)) return
   state.hints.set(peerId, addrs)
   evictOldest(state.hints, state.limits.seeds)
 }
 
 /** Dials a hint once the old incarnation is gone, and drops it once the new one is known. */
-function takeHints(turn: Turn): void {
-  const { state } = turn
+function takeHints(step: Step): void {
+  const { state } = step
   for (const [peerId, addrs] of state.hints) {
     const record = state.registry.get(peerId)
     if (record !== undefined && !state.links.has(peerId) && !sameStrings(record.addrs, addrs)) continue
     state.hints.delete(peerId)
     if (record === undefined && !state.links.has(peerId) && !state.dials.has(peerId))
-      addDial(turn, peerId, addrs, undefined, turn.now)
+      addDial(step, peerId, addrs, undefined, step.now)
   }
 }
 
 /** A random dial delay for large meshes: all roots see a new rendezvous entry at once, and one dial is enough. */
-function dialJitter({ state, rng }: Turn, eager: boolean | undefined): number {
+function dialJitter({ state, rng }: Step, eager: boolean | undefined): number {
   const { others } = state.liveness.rings
   return eager === true || !state.joined || others <= RINGS ? 0 : rng() * others * state.profile.batch
 }
 
-function seedsOf({ state }: Turn): number {
+function seedsOf({ state }: Step): number {
   let seeds = 0
   for (const { inc } of state.dials.values()) if (inc === undefined) seeds++
   return seeds

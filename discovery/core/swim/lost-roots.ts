@@ -2,7 +2,7 @@ import { jitter } from '../../../node/async/backoff.ts'
 import { evictOldest } from '../../../node/async/bounded.ts'
 import { reviewSample } from './isolation.ts'
 import type { Lost } from '../state/liveness.ts'
-import { type CoreState, ownRecord, type Turn } from '../state/state.ts'
+import { type CoreState, ownRecord, type Step } from '../state/state.ts'
 
 /** Above this many roots, each redials lost roots proportionally less often. */
 const lostDialers = 32
@@ -14,7 +14,7 @@ const localAddress = /^\/(ip4\/127\.|ip6\/::1\/|unix\/|memory\/)/
 
 /** Keeps addresses for redialling, so that a partition heals even if it existed at start-up. */
 export function keepAddresses(
-  { state, now }: Turn,
+  { state, now }: Step,
   { peerId, addrs }: { readonly peerId: string; readonly addrs: readonly string[] },
   was: Lost['was'] = (state.lost.get(peerId) ?? state.refusing.get(peerId))?.was,
 ): void {
@@ -28,7 +28,7 @@ export function keepAddresses(
  * Sets a lost root aside once its port keeps refusing. It has probably ended, but a firewall or a restart looks the same.
  * A root that only this machine can dial is forgotten, because the rendezvous shows it if it lives.
  */
-export function onLostRefused({ state }: Turn, peerId: string): void {
+export function onLostRefused({ state }: Step, peerId: string): void {
   const lost = state.lost.get(peerId)
   if (lost === undefined || ++lost.refusals < state.limits.refusals) return
   state.lost.delete(peerId)
@@ -48,8 +48,8 @@ export function redialSlowdown({ liveness }: CoreState): number {
 }
 
 /** Dials some lost roots. Returns the time of the next attempt. */
-export function dialLost(turn: Turn): number {
-  const { state, now, rng } = turn
+export function dialLost(step: Step): number {
+  const { state, now, rng } = step
   const { lost, limits, profile } = state
   if (lost.size + state.refusing.size === 0) {
     state.lostAt = Infinity
@@ -75,17 +75,17 @@ export function dialLost(turn: Turn): number {
     else if (link !== undefined && state.links.get(peerId) === link) continue
     else if (!state.banned.has(peerId) && (state.sample !== undefined || !state.dials.has(peerId))) {
       state.sample?.open.add(peerId)
-      turn.effects.push({ type: 'dial', peerId, addrs, within: profile.dialTimeout })
+      step.effects.push({ type: 'dial', peerId, addrs, within: profile.dialTimeout })
     }
   }
-  dialRefusing(turn)
+  dialRefusing(step)
   // The sample may be empty.
-  reviewSample(turn)
+  reviewSample(step)
   return state.lostAt
 }
 
 /** Dials one of the roots that were set aside, in turn. */
-function dialRefusing({ state, now, effects }: Turn): void {
+function dialRefusing({ state, now, effects }: Step): void {
   const { refusing, profile } = state
   const [next] = refusing
   if (next === undefined) return

@@ -5,7 +5,7 @@ import { announceJoiner, dropAnnouncement } from './announce-joiner.ts'
 import { pages, enqueue } from '../state/outbox.ts'
 import { followParent, outbid, refute } from './refutation.ts'
 import type { Merge } from '../registry/change.ts'
-import { isOwnChild, ownRecord, send, type CoreState, type Turn } from '../state/state.ts'
+import { isOwnChild, ownRecord, send, type CoreState, type Step } from '../state/state.ts'
 import { suspectInstead, mergeAccusation } from './suspicion.ts'
 import { applyChanges, declareDead, isBanned } from './verdict.ts'
 import { compareGenerations, compareVersions, type Generation } from '../registry/version.ts'
@@ -24,8 +24,8 @@ type SuspectFact = Extract<Fact, { kind: 'suspect' }>
  * would briefly hide a live actor everywhere when only one root is wrong. Instead a neighbour pulls the tombstone,
  * treats it as a suspicion and notifies the actor, which refutes it (0.36 s instead of 0.15 s in simulation).
  */
-export function mergeFacts(turn: Turn, from: string, via: Via, facts: readonly Fact[]): void {
-  const { state } = turn
+export function mergeFacts(step: Step, from: string, via: Via, facts: readonly Fact[]): void {
+  const { state } = step
   const self = ownRecord(state).peerId
   const news: Fact[] = []
   const replies: Fact[] = []
@@ -34,7 +34,7 @@ export function mergeFacts(turn: Turn, from: string, via: Via, facts: readonly F
   for (const fact of facts) {
     const before = replies.length
     if (fact.kind === 'suspect') {
-      const suspect = mergeSuspect(turn, from, via, fact, replies)
+      const suspect = mergeSuspect(step, from, via, fact, replies)
       if (suspect !== undefined) first ??= { change: 'suspected', record: suspect }
       if (via !== 'stream') replies.length = before
       continue
@@ -44,56 +44,57 @@ export function mergeFacts(turn: Turn, from: string, via: Via, facts: readonly F
     if (fact.kind === 'end' && via !== 'gossip' && isIrrelevantDeath(state, fact.end, fromChild)) continue
     const merge =
       fact.kind === 'record'
-        ? mergeRecord(turn, from, fact.known, replies)
-        : mergeEnd(turn, fact.end, via, late, replies)
+        ? mergeRecord(step, from, fact.known, replies)
+        : mergeEnd(step, fact.end, via, late, replies)
     if (merge === undefined) continue
-    applyChanges(turn, merge.changes)
+    applyChanges(step, merge.changes)
     const [change] = merge.changes
     if (change !== undefined) first ??= { change: change.type, record: change.record }
     if (fact.kind === 'record' && via === 'gossip') dropAnnouncement(state, fact.known.record)
-    else if (fact.kind === 'record' && fact.known.record.peerId === from) announceJoiner(turn, fact.known, merge)
+    else if (fact.kind === 'record' && fact.known.record.peerId === from) announceJoiner(step, fact.known, merge)
     if (merge.changes.length > 0) news.push(fact)
     else if (merge.outcome === 'full') state.counters.dropped++
     else if (merge.outcome === 'incredible') state.counters.incredible++
     else if (merge.outcome === 'older') state.counters.outdated++
-    if (fact.kind === 'record' && via !== 'gossip') followParent(turn, from, fact.known.record)
+    if (fact.kind === 'record' && via !== 'gossip') followParent(step, from, fact.known.record)
     // A page is answered as a whole, and gossip is never answered.
     if (via !== 'stream') replies.length = before
   }
   fromChild ||= isOwnChild(state, from)
-  if (first !== undefined) noteArrival(turn, from, first)
+  if (first !== undefined) noteArrival(step, from, first)
   for (const fact of news) {
-    if (fromChild) enqueue(turn, 'mesh', fact)
+    if (fromChild) enqueue(step, 'mesh', fact)
     // A pull may contain a whole mesh, so children pull it themselves.
-    else if (via !== 'sync') enqueue(turn, 'children', fact)
+    else if (via !== 'sync') enqueue(step, 'children', fact)
   }
   if (via === 'stream') {
     for (const page of pages(state, replies, false)) {
-      send(turn, from, { type: 'facts', facts: page, claim: state.election.claim ?? null })
+      send(step, from, { type: 'facts', facts: page, claim: state.election.claim ?? null })
     }
   }
-  for (const fact of news) notifyDeclaredDead(turn, from, self, fact)
+  for (const fact of news) notifyDeclaredDead(step, from, self, fact)
 }
 
 /** Only messages between roots are noted. What a root learns while it joins is no change of the mesh. */
-function noteArrival({ state, now }: Turn, from: string, learned: Learned): void {
+function noteArrival({ state, now }: Step, from: string, learned: Learned): void {
   if (state.joined && ownRecord(state).parent === undefined && state.registry.hasRoot(from))
     state.arrivals.add({ ...learned, from, at: now })
 }
 
-function mergeRecord(turn: Turn, from: string, known: VerifiedRecord, replies: Fact[]): Merge | undefined {
-  const { state, now } = turn
+function mergeRecord(step: Step, from: string, known: VerifiedRecord, replies: Fact[]): Merge | undefined {
+  const { state, now } = step
   const { record } = known
   const own = ownRecord(state)
   if (record.peerId === own.peerId) {
     // An earlier incarnation, or another process with the same key.
-    if (compareVersions(record, own) > 0) outbid(turn, record, record)
+    if (compareVersions(record, own) > 0) outbid(step, record, record)
     return undefined
   }
-  if (isBanned(state, record)) return undefined
+  if (record.inc > (state.tooOld.get(record.peerId) ?? Infinity)) state.tooOld.delete(record.peerId)
+  if (isBanned(state, record) || state.tooOld.has(record.peerId)) return undefined
   if (record.parent === own.peerId && state.exited.has(record.peerId) && record.status !== 'left') {
     // The record was in flight when the child exited.
-    declareDead(turn, record)
+    declareDead(step, record)
   }
   // A child trusts its parent about roots, including when the parent revives one.
   if (from === own.parent && record.parent === undefined) state.registry.revive(record.peerId)
@@ -108,15 +109,15 @@ function mergeRecord(turn: Turn, from: string, known: VerifiedRecord, replies: F
   return merge
 }
 
-function mergeEnd(turn: Turn, end: EndNotice, via: Via, late: boolean, replies: Fact[]): Merge | undefined {
-  const { state, now } = turn
+function mergeEnd(step: Step, end: EndNotice, via: Via, late: boolean, replies: Fact[]): Merge | undefined {
+  const { state, now } = step
   if (end.peerId === ownRecord(state).peerId) {
-    answerAccusation(turn, end, replies)
+    answerAccusation(step, end, replies)
     return undefined
   }
   // A notice from a dead root is also only a suspicion: an isolated root considers all others dead.
-  if (end.state === 'dead' && (late || state.registry.tombstone(end.by) !== undefined) && suspectInstead(turn, end)) {
-    send(turn, end.peerId, { type: 'facts', facts: [{ kind: 'end', end }], claim: null })
+  if (end.state === 'dead' && (late || state.registry.tombstone(end.by) !== undefined) && suspectInstead(step, end)) {
+    send(step, end.peerId, { type: 'facts', facts: [{ kind: 'end', end }], claim: null })
     return undefined
   }
   const merge = state.registry.mergeEnd(end, now)
@@ -127,7 +128,7 @@ function mergeEnd(turn: Turn, end: EndNotice, via: Via, late: boolean, replies: 
     if (via === 'gossip' && queued?.kind === 'end' && compareGenerations(queued.end, end) === 0) {
       state.outbox.mesh.delete(end.peerId)
       // Children do not receive gossip.
-      enqueue(turn, 'children', queued)
+      enqueue(step, 'children', queued)
     }
   }
   return merge
@@ -145,12 +146,12 @@ function isIrrelevantDeath({ registry, own }: CoreState, { peerId, state }: EndN
 }
 
 /** Returns the suspect's record if the suspicion is new. */
-function mergeSuspect(turn: Turn, from: string, via: Via, fact: SuspectFact, replies: Fact[]): ActorRecord | undefined {
-  const { state } = turn
+function mergeSuspect(step: Step, from: string, via: Via, fact: SuspectFact, replies: Fact[]): ActorRecord | undefined {
+  const { state } = step
   const { accusation } = fact
   const { peerId } = accusation
   if (peerId === ownRecord(state).peerId) {
-    answerAccusation(turn, accusation, replies)
+    answerAccusation(step, accusation, replies)
     return undefined
   }
   const kept = state.registry.stored(peerId)
@@ -158,21 +159,21 @@ function mergeSuspect(turn: Turn, from: string, via: Via, fact: SuspectFact, rep
     replies.push({ kind: 'record', known: kept })
     return undefined
   }
-  if (!mergeAccusation(turn, accusation)) return undefined
-  if (via === 'gossip' && peerId !== from) send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
+  if (!mergeAccusation(step, accusation)) return undefined
+  if (via === 'gossip' && peerId !== from) send(step, peerId, { type: 'facts', facts: [fact], claim: null })
   return kept?.record
 }
 
 /** Refutes an accusation, or replies with the current record if it names an old generation. */
-function answerAccusation(turn: Turn, accusation: Generation & { readonly by: string }, replies: Fact[]): void {
-  const { own } = turn.state
-  if (!refute(turn, accusation) && own !== undefined && compareGenerations(accusation, own.record) < 0)
+function answerAccusation(step: Step, accusation: Generation & { readonly by: string }, replies: Fact[]): void {
+  const { own } = step.state
+  if (!refute(step, accusation) && own !== undefined && compareGenerations(accusation, own.record) < 0)
     replies.push({ kind: 'record', known: own })
 }
 
 /** Forwards a death notice to the neighbour that it names, so that it can refute. */
-function notifyDeclaredDead(turn: Turn, from: string, self: string, fact: Fact): void {
+function notifyDeclaredDead(step: Step, from: string, self: string, fact: Fact): void {
   if (fact.kind !== 'end' || fact.end.state !== 'dead') return
   const { peerId } = fact.end
-  if (peerId !== from && peerId !== self) send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
+  if (peerId !== from && peerId !== self) send(step, peerId, { type: 'facts', facts: [fact], claim: null })
 }

@@ -1,4 +1,4 @@
-import type { CoreState, Turn } from '../state/state.ts'
+import type { CoreState, Step } from '../state/state.ts'
 import { MAX_MULTIPLIER, worsen } from './health.ts'
 
 /*
@@ -28,7 +28,7 @@ function isLargeMesh({ liveness }: CoreState): boolean {
   return liveness.rings.others + 1 >= largeMesh
 }
 
-export function isOverloaded({ state, now }: Turn): boolean {
+export function isOverloaded({ state, now }: Step): boolean {
   return now < state.liveness.overload.until
 }
 
@@ -39,20 +39,20 @@ export function isShortOfTime(state: CoreState, now: number): boolean {
 }
 
 /** Whether a root was slow recently enough to count towards an overload. */
-export function wasSlow({ state, now }: Turn, peerId: string): boolean {
+export function wasSlow({ state, now }: Step, peerId: string): boolean {
   const slowAt = state.liveness.overload.slowAt.get(peerId)
   return slowAt !== undefined && now - slowAt <= state.profile.suspicion.max
 }
 
 /** Records the round trip of a probe. */
-export function noteRoundTrip(turn: Turn, peerId: string, ms: number): void {
-  const { liveness, profile } = turn.state
-  if (ms > promptShare * profile.probe.timeout) liveness.overload.delayedAt = turn.now
-  if (ms > profile.probe.timeout) noteSlow(turn, peerId)
+export function noteRoundTrip(step: Step, peerId: string, ms: number): void {
+  const { liveness, profile } = step.state
+  if (ms > promptShare * profile.probe.timeout) liveness.overload.delayedAt = step.now
+  if (ms > profile.probe.timeout) noteSlow(step, peerId)
 }
 
 /** Records that a root is alive but slow: it has answered a probe late, or refuted a suspicion. */
-export function noteSlow({ state, now }: Turn, peerId: string): void {
+export function noteSlow({ state, now }: Step, peerId: string): void {
   if (!isLargeMesh(state)) return
   const { rings, overload } = state.liveness
   const needed = Math.max(slowRoots.min, Math.ceil(slowRoots.share * (rings.others + 1)))
@@ -69,12 +69,12 @@ export function noteSlow({ state, now }: Turn, peerId: string): void {
 }
 
 /** Milliseconds that a dial, or a page of a pull, may take. */
-export function dialTimeoutOf(turn: Turn): number {
-  return turn.state.profile.dialTimeout * (isOverloaded(turn) ? dialFactor : 1)
+export function dialTimeoutOf(step: Step): number {
+  return step.state.profile.dialTimeout * (isOverloaded(step) ? dialFactor : 1)
 }
 
 /** The earliest time for a verdict on a root that has been suspected since `since`. */
-export function earliestVerdict({ state }: Turn, since: number): number {
+export function earliestVerdict({ state }: Step, since: number): number {
   if (!isLargeMesh(state)) return -Infinity
   const { overload, health } = state.liveness
   const { max } = state.profile.suspicion

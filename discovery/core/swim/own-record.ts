@@ -3,12 +3,12 @@ import { handOver } from '../election/step-down.ts'
 import type { Fact, VerifiedRecord } from '../registry/fact.ts'
 import { flush, enqueue } from '../state/outbox.ts'
 import type { Change } from '../registry/change.ts'
-import { emit, ownRecord, send, type Turn } from '../state/state.ts'
+import { emit, ownRecord, send, type Step } from '../state/state.ts'
 import { compareVersions, type Version } from '../registry/version.ts'
 
 /** Asks the shell to sign this actor's record. The version must not be below a pending one. */
-export function requestSign(turn: Turn, version: Version, status?: ActorStatus): void {
-  const { state, effects } = turn
+export function requestSign(step: Step, version: Version, status?: ActorStatus): void {
+  const { state, effects } = step
   const own = ownRecord(state)
   const wanted = { ...version, status: status ?? state.signing?.status ?? own.status }
   state.signing = wanted
@@ -16,43 +16,43 @@ export function requestSign(turn: Turn, version: Version, status?: ActorStatus):
 }
 
 /** Requests the next version of this actor's record, after its content or status changed. */
-export function requestNext(turn: Turn, status?: ActorStatus): void {
-  const { inc, rev, seq } = turn.state.signing ?? ownRecord(turn.state)
-  requestSign(turn, { inc, rev, seq: seq + 1 }, status)
+export function requestNext(step: Step, status?: ActorStatus): void {
+  const { inc, rev, seq } = step.state.signing ?? ownRecord(step.state)
+  requestSign(step, { inc, rev, seq: seq + 1 }, status)
 }
 
 /** Merges and publishes this actor's signed record. Returns the registry changes, or undefined if it is stale. */
-export function mergeOwnRecord(turn: Turn, own: VerifiedRecord): readonly Change[] | undefined {
-  const { state, now } = turn
+export function mergeOwnRecord(step: Step, own: VerifiedRecord): readonly Change[] | undefined {
+  const { state, now } = step
   const before = state.own?.record
   if (before !== undefined && compareVersions(own.record, before) <= 0) return undefined
   state.own = own
   if (state.signing !== undefined && compareVersions(own.record, state.signing) >= 0) state.signing = undefined
-  turn.review = true
+  step.review = true
   const { changes } = state.registry.mergeRecord(own, now)
   const fact = { kind: 'record', known: own } as const
-  enqueue(turn, 'mesh', fact)
-  if (before?.inc === own.record.inc && before.rev < own.record.rev) sendToNeighbours(turn, fact)
+  enqueue(step, 'mesh', fact)
+  if (before?.inc === own.record.inc && before.rev < own.record.rev) sendToNeighbours(step, fact)
   return changes
 }
 
 /** Sends a refutation directly, because a just reconnected accuser may not receive gossip yet. */
-function sendToNeighbours(turn: Turn, fact: Fact): void {
-  const { links, registry } = turn.state
+function sendToNeighbours(step: Step, fact: Fact): void {
+  const { links, registry } = step.state
   for (const peerId of links.keys())
     if (registry.stored(peerId)?.record.parent === undefined)
-      send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
+      send(step, peerId, { type: 'facts', facts: [fact], claim: null })
 }
 
 /** Sends the `left` record directly to every neighbour. The streams close next, so gossip might be lost. */
-export function announceLeave(turn: Turn, own: VerifiedRecord): void {
-  const { state } = turn
+export function announceLeave(step: Step, own: VerifiedRecord): void {
+  const { state } = step
   const facts = [{ kind: 'record', known: own }] as const
   for (const peerId of state.links.keys()) {
-    send(turn, peerId, { type: 'facts', facts, claim: state.election.claim ?? null })
+    send(step, peerId, { type: 'facts', facts, claim: state.election.claim ?? null })
   }
   const { successor } = state.election
-  if (successor !== undefined) handOver(turn, successor)
-  flush(turn)
-  emit(turn, { type: 'left' })
+  if (successor !== undefined) handOver(step, successor)
+  flush(step)
+  emit(step, { type: 'left' })
 }

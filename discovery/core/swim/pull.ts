@@ -13,7 +13,7 @@ import {
   ownRecord,
   type Pull,
   send,
-  type Turn,
+  type Step,
 } from '../state/state.ts'
 import { withTermOffset } from '../state/term-offset.ts'
 import { compareVersions } from '../registry/version.ts'
@@ -37,8 +37,8 @@ const pause = 4
 const burst = 1_000
 
 /** Compares a neighbour's piggybacked digest with the local one, and pulls if a mismatch persists. */
-export function compare(turn: Turn, from: string, digest: Pull['digest']): void {
-  const { state, now } = turn
+export function compare(step: Step, from: string, digest: Pull['digest']): void {
+  const { state, now } = step
   const link = state.links.get(from)
   if (link === undefined) return
   const own = state.registry.digest
@@ -58,18 +58,18 @@ export function compare(turn: Turn, from: string, digest: Pull['digest']): void 
   const { batch } = state.profile
   const lasting = !moved && now - differs.since >= gossipBatches * batch
   if (!lasting && now - differs.first < maxMismatchBatches * batch) return
-  startPull(turn, from, digest)
+  startPull(step, from, digest)
 }
 
 /** Starts a pull unless a limit prevents it. Returns whether it started. */
-export function startPull(turn: Turn, from: string, digest?: Pull['digest']): boolean {
-  const { state, now } = turn
+export function startPull(step: Step, from: string, digest?: Pull['digest']): boolean {
+  const { state, now } = step
   const link = state.links.get(from)
   if (link === undefined || now < link.pullAt) return false
-  for (const [peerId, pull] of state.pulls) if (isOver(turn, peerId, pull)) state.pulls.delete(peerId)
+  for (const [peerId, pull] of state.pulls) if (isOver(step, peerId, pull)) state.pulls.delete(peerId)
   // A joining actor pulls from one neighbour at a time, since all would send the same.
   if (state.pulls.has(from) || state.pulls.size >= (state.joined ? state.limits.pulls : 1)) return false
-  if (digest !== undefined && shouldDeferSync(turn, link, digest)) return false
+  if (digest !== undefined && shouldDeferSync(step, link, digest)) return false
   const own = state.registry.digest
   const pull: Pull = {
     link,
@@ -83,30 +83,30 @@ export function startPull(turn: Turn, from: string, digest?: Pull['digest']): bo
   }
   state.pulls.set(from, pull)
   state.counters.pulls++
-  requestPage(turn, from, pull)
+  requestPage(step, from, pull)
   return true
 }
 
 /** Answers a pull request with one page of the differing buckets. */
-export function onBuckets(turn: Turn, from: string, message: Buckets): void {
-  const { state, now } = turn
+export function onBuckets(step: Step, from: string, message: Buckets): void {
+  const { state, now } = step
   const link = state.links.get(from)
-  mergeLeaderClaim(turn, message.claim, from)
+  mergeLeaderClaim(step, message.claim, from)
   if (link === undefined) return
   const pull = state.pulls.get(from)
-  if (pull !== undefined && !isOver(turn, from, pull)) {
+  if (pull !== undefined && !isOver(step, from, pull)) {
     // Both sides started a pull. One exchange repairs both.
     if (!pull.answered && ownRecord(state).peerId < from) return
     state.pulls.delete(from)
   }
   const { level, position, sums } = message
   if (sameDigest(message.digest, state.registry.digest)) {
-    sendSame(turn, from)
+    sendSame(step, from)
     return
   }
-  if (isBusy(turn, link) || shouldDeferSync(turn, link, message.digest)) {
+  if (isBusy(step, link) || shouldDeferSync(step, link, message.digest)) {
     state.counters.busy++
-    sendState(turn, from, [], { until: position, differs: none, answer: false })
+    sendState(step, from, [], { until: position, differs: none, answer: false })
     return
   }
   const difference = state.registry.compare(level, position, sums)
@@ -116,7 +116,7 @@ export function onBuckets(turn: Turn, from: string, message: Buckets): void {
   let whole = true
   for (const range of state.registry.difference(position, SPAN, difference, now)) {
     const size = range.facts.reduce((sum, fact) => sum + sizeOf(fact), 0)
-    if (facts.length > 0 && !fits(turn, facts.length + range.facts.length, bytes + size)) {
+    if (facts.length > 0 && !fits(step, facts.length + range.facts.length, bytes + size)) {
       whole = false
       break
     }
@@ -124,21 +124,21 @@ export function onBuckets(turn: Turn, from: string, message: Buckets): void {
     bytes += size
     until = range.until
   }
-  spend(turn, link, bytes + sums.length)
-  sendState(turn, from, facts, { until: whole ? SPAN : until, differs: difference.bits, answer: false })
+  spend(step, link, bytes + sums.length)
+  sendState(step, from, facts, { until: whole ? SPAN : until, differs: difference.bits, answer: false })
 }
 
 /** The state of a pull after a page. */
 export type Progress = 'stray' | 'going on' | 'busy' | 'done'
 
 /** Continues a pull after a page was merged. `news` is whether the page changed the digest. */
-export function onPage(turn: Turn, from: string, message: State, news: boolean): Progress {
-  const { state, now } = turn
+export function onPage(step: Step, from: string, message: State, news: boolean): Progress {
+  const { state, now } = step
   const pull = state.pulls.get(from)
-  if (pull === undefined || isOver(turn, from, pull)) return 'stray'
+  if (pull === undefined || isOver(step, from, pull)) return 'stray'
   pull.answered = true
   pull.news ||= news
-  pull.deadline = now + dialTimeoutOf(turn)
+  pull.deadline = now + dialTimeoutOf(step)
   for (const fact of message.facts) pull.theirs.set(subjectOf(fact), versionOf(fact))
   if (message.more) {
     // An endless page would otherwise exhaust memory.
@@ -152,29 +152,29 @@ export function onPage(turn: Turn, from: string, message: State, news: boolean):
     // The next pull resumes here, because a large registry exceeds one neighbour's rate limit.
     state.pullFrom = pull.position
     pull.news ||= pull.pages > 0
-    finish(turn, from, pull)
+    finish(step, from, pull)
     return 'busy'
   }
-  const all = pushMissing(turn, from, pull, message)
+  const all = pushMissing(step, from, pull, message)
   pull.theirs.clear()
   pull.position = message.until
   if (message.until < SPAN) {
-    requestPage(turn, from, pull)
+    requestPage(step, from, pull)
     return 'going on'
   }
   state.pullFrom = 0
-  finish(turn, from, pull)
+  finish(step, from, pull)
   // The other side pulls the rest itself.
-  if (!all) send(turn, from, { type: 'sync', digest: state.registry.digest, claim: state.election.claim ?? null })
+  if (!all) send(step, from, { type: 'sync', digest: state.registry.digest, claim: state.election.claim ?? null })
   return 'done'
 }
 
-function requestPage(turn: Turn, from: string, pull: Pull): void {
-  const { state, now } = turn
+function requestPage(step: Step, from: string, pull: Pull): void {
+  const { state, now } = step
   const { registry } = state
   const level = levelFor(Math.max(registry.digest.count, pull.digest.count))
-  pull.deadline = now + dialTimeoutOf(turn)
-  send(turn, from, {
+  pull.deadline = now + dialTimeoutOf(step)
+  send(step, from, {
     type: 'buckets',
     level,
     position: pull.position,
@@ -185,8 +185,8 @@ function requestPage(turn: Turn, from: string, pull: Pull): void {
 }
 
 /** Sends back up to a page of facts that the peer lacks in this range. Returns whether all fitted. */
-function pushMissing(turn: Turn, to: string, pull: Pull, { until, differs }: State): boolean {
-  const { state, now } = turn
+function pushMissing(step: Step, to: string, pull: Pull, { until, differs }: State): boolean {
+  const { state, now } = step
   if (differs.length === 0) return true
   const difference: Difference = { level: Math.log2(differs.length * 8), bits: differs }
   const missing: Fact[] = []
@@ -197,17 +197,17 @@ function pushMissing(turn: Turn, to: string, pull: Pull, { until, differs }: Sta
       const told = pull.theirs.get(subjectOf(fact))
       if (told === undefined ? isDeath(fact) : isSame(told, versionOf(fact))) continue
       bytes += sizeOf(fact)
-      if (fits(turn, missing.length + 1, bytes)) missing.push(fact)
+      if (fits(step, missing.length + 1, bytes)) missing.push(fact)
       else all = false
     }
     if (!all) break
   }
-  for (const fact of outdatedAt(turn, pull)) {
+  for (const fact of outdatedAt(step, pull)) {
     bytes += sizeOf(fact)
-    if (fits(turn, missing.length + 1, bytes)) missing.push(fact)
+    if (fits(step, missing.length + 1, bytes)) missing.push(fact)
   }
   pull.news ||= missing.length > 0
-  if (missing.length > 0) sendState(turn, to, missing, { until, differs: none, answer: true })
+  if (missing.length > 0) sendState(step, to, missing, { until, differs: none, answer: true })
   return all
 }
 
@@ -217,7 +217,7 @@ function isDeath(fact: Fact): boolean {
 }
 
 /** Records that the peer still shows, but whose newer version here has an ancestor that is gone. */
-function* outdatedAt({ state }: Turn, { theirs }: Pull): Generator<Fact> {
+function* outdatedAt({ state }: Step, { theirs }: Pull): Generator<Fact> {
   for (const [peerId, told] of theirs) {
     const kept = state.registry.stored(peerId)
     if (kept === undefined || state.registry.get(peerId) !== undefined) continue
@@ -227,8 +227,8 @@ function* outdatedAt({ state }: Turn, { theirs }: Pull): Generator<Fact> {
 }
 
 /** Backs off after pulls that change nothing, because contradictory records can cause a permanent mismatch. */
-function finish(turn: Turn, from: string, { link, news }: Pull): void {
-  const { state, now, rng } = turn
+function finish(step: Step, from: string, { link, news }: Pull): void {
+  const { state, now, rng } = step
   const { batch, sync } = state.profile
   state.pulls.delete(from)
   link.differs = undefined
@@ -236,20 +236,20 @@ function finish(turn: Turn, from: string, { link, news }: Pull): void {
   link.pullAt = now + jitter(backoffMs(link.futile, batch * pause, sync * 4), rng())
 }
 
-function fits({ state }: Turn, count: number, bytes: number): boolean {
+function fits({ state }: Step, count: number, bytes: number): boolean {
   return count <= state.limits.pageFacts && bytes <= state.limits.pageBytes
 }
 
-function isOver({ state, now }: Turn, peerId: string, pull: Pull): boolean {
+function isOver({ state, now }: Step, peerId: string, pull: Pull): boolean {
   return now >= pull.deadline || state.links.get(peerId) !== pull.link
 }
 
 /** Whether the per-neighbour or total rate limit is exceeded. */
-function isBusy({ state, now }: Turn, link: NeighbourLink): boolean {
+function isBusy({ state, now }: Step, link: NeighbourLink): boolean {
   return Math.max(link.drainedAt, state.drainedAt) > now + burst
 }
 
-function spend({ state, now }: Turn, link: NeighbourLink, bytes: number): void {
+function spend({ state, now }: Step, link: NeighbourLink, bytes: number): void {
   const { neighbourBytes, answerBytes } = state.limits
   link.drainedAt = Math.max(now, link.drainedAt) + (bytes / neighbourBytes) * 1_000
   state.drainedAt = Math.max(now, state.drainedAt) + (bytes / answerBytes) * 1_000
@@ -260,18 +260,18 @@ const none = new Uint8Array(0)
 type Rest = Pick<State, 'until' | 'differs' | 'answer'>
 
 /** Sends facts in as many messages as they need; the last one has `more: false`. */
-function sendState(turn: Turn, to: string, facts: readonly Fact[], rest: Rest): void {
-  const { digest } = turn.state.registry
-  const claim = turn.state.election.claim ?? null
+function sendState(step: Step, to: string, facts: readonly Fact[], rest: Rest): void {
+  const { digest } = step.state.registry
+  const claim = step.state.election.claim ?? null
   let waiting: Fact[] | undefined
-  for (const page of pages(turn.state, facts, true)) {
+  for (const page of pages(step.state, facts, true)) {
     if (waiting !== undefined) sendPage(waiting, true)
     waiting = page
   }
   sendPage(waiting ?? [], false)
 
   function sendPage(page: Fact[], more: boolean): void {
-    send(turn, to, { type: 'state', facts: page, claim, digest, more, ...rest })
+    send(step, to, { type: 'state', facts: page, claim, digest, more, ...rest })
   }
 }
 
@@ -287,8 +287,8 @@ export function initialState(state: CoreState, now: number): State | undefined {
 }
 
 /** Replies that the digests match. */
-export function sendSame(turn: Turn, to: string): void {
-  sendState(turn, to, [], { until: SPAN, differs: none, answer: false })
+export function sendSame(step: Step, to: string): void {
+  sendState(step, to, [], { until: SPAN, differs: none, answer: false })
 }
 
 function versionOf(fact: Fact): FactVersion {

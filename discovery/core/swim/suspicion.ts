@@ -6,7 +6,7 @@ import { earliestVerdict, isOverloaded } from './overload.ts'
 import type { Suspicion } from '../state/liveness.ts'
 import { enqueue } from '../state/outbox.ts'
 import { profileOf } from '../state/peer-profiles.ts'
-import { setTimer, setTimerBy, dropLink, emit, ownRecord, send, type CoreState, type Turn } from '../state/state.ts'
+import { setTimer, setTimerBy, dropLink, emit, ownRecord, send, type CoreState, type Step } from '../state/state.ts'
 import { declareDead } from './verdict.ts'
 import { compareGenerations } from '../registry/version.ts'
 
@@ -22,24 +22,24 @@ export const CONFIRMATIONS = 3
 const SENDING_TIMEOUTS = 2
 
 /** Suspects a root on local evidence and publishes the accusation. */
-export function accuse(turn: Turn, { peerId, inc, rev }: ActorRecord): void {
-  const { state } = turn
+export function accuse(step: Step, { peerId, inc, rev }: ActorRecord): void {
+  const { state } = step
   const by = ownRecord(state).peerId
   const known = state.liveness.suspicions.get(peerId)
   if (known?.own === true && compareGenerations(known, { inc, rev }) === 0) return
-  const suspicion = suspect(turn, { peerId, inc, rev }, by, false)
+  const suspicion = suspect(step, { peerId, inc, rev }, by, false)
   state.counters.suspicions++
   const fact = { kind: 'suspect', accusation: { peerId, inc, rev, by, age: 0 } } as const
   // Further confirmations would not shorten the timeout.
-  const useful = isOverloaded(turn) ? 0 : confirmations(state)
-  if (suspicion.accusers.size <= useful + 1) enqueue(turn, 'mesh', fact)
+  const useful = isOverloaded(step) ? 0 : confirmations(state)
+  if (suspicion.accusers.size <= useful + 1) enqueue(step, 'mesh', fact)
   // Notify the suspect directly (Lifeguard's buddy system).
-  send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
+  send(step, peerId, { type: 'facts', facts: [fact], claim: null })
 }
 
 /** Merges another root's accusation. Returns whether it starts a new suspicion. */
-export function mergeAccusation(turn: Turn, { peerId, inc, rev, by, age }: Accusation): boolean {
-  const { state, now } = turn
+export function mergeAccusation(step: Step, { peerId, inc, rev, by, age }: Accusation): boolean {
+  const { state, now } = step
   const record = state.registry.get(peerId)
   // Only roots suspect and are suspected.
   if (ownRecord(state).parent !== undefined || record === undefined || record.parent !== undefined) return false
@@ -52,9 +52,9 @@ export function mergeAccusation(turn: Turn, { peerId, inc, rev, by, age }: Accus
   }
   const before = state.liveness.suspicions.get(peerId)
   if (before?.accusers.has(by) === true) return false
-  const suspicion = suspect(turn, { peerId, inc, rev }, by, false)
+  const suspicion = suspect(step, { peerId, inc, rev }, by, false)
   if (before === undefined) suspicion.since = now - Math.min(age, state.profile.suspicion.min / 2)
-  schedule(turn, suspicion)
+  schedule(step, suspicion)
   return before === undefined
 }
 
@@ -62,25 +62,25 @@ export function mergeAccusation(turn: Turn, { peerId, inc, rev, by, age }: Accus
  * Treats a late death notice as a suspicion: it may have been refuted long ago, or come from a healed partition.
  * Returns false if it does not name a live root.
  */
-export function suspectInstead(turn: Turn, { peerId, inc, rev, by }: EndNotice): boolean {
-  const { state, now, rng } = turn
+export function suspectInstead(step: Step, { peerId, inc, rev, by }: EndNotice): boolean {
+  const { state, now, rng } = step
   const record = state.registry.get(peerId)
   if (ownRecord(state).parent !== undefined || record === undefined || record.parent !== undefined) return false
   if (compareGenerations(record, { inc, rev }) !== 0) return false
   const before = state.liveness.suspicions.get(peerId)
   if (before?.verdict === true) return true
-  suspect(turn, { peerId, inc, rev }, by, true)
+  suspect(step, { peerId, inc, rev }, by, true)
   state.liveness.toVerify.add(peerId)
-  turn.review = true
+  step.review = true
   // Gossip it, since the suspect may have no neighbour on this side. Many roots learn of it at once, so deduplicate.
-  if (wasNotified(turn, peerId, rev)) return true
+  if (wasNotified(step, peerId, rev)) return true
   state.liveness.notified.set(peerId, { rev, at: now })
-  enqueue(turn, 'mesh', { kind: 'suspect', accusation: { peerId, inc, rev, by, age: 0 } }, rng() / 2)
+  enqueue(step, 'mesh', { kind: 'suspect', accusation: { peerId, inc, rev, by, age: 0 } }, rng() / 2)
   return true
 }
 
 /** Starts a suspect's timeout again, because on a slow link probes and refutations wait behind data. */
-export function onReceived({ state, now }: Turn, peerId: string): void {
+export function onReceived({ state, now }: Step, peerId: string): void {
   const suspicion = state.liveness.suspicions.get(peerId)
   if (suspicion !== undefined) suspicion.receivedAt = now
 }
@@ -89,15 +89,15 @@ export function onReceived({ state, now }: Turn, peerId: string): void {
  * Handles expired suspicions. Only a suspect's monitors declare it dead; roots that merely received the accusation drop
  * it. Otherwise any root that missed the refutation would declare a live root dead.
  */
-export function onSuspicionTimer(turn: Turn): void {
-  const { state, now } = turn
-  declareAllDeadIfIsolated(turn)
+export function onSuspicionTimer(step: Step): void {
+  const { state, now } = step
+  declareAllDeadIfIsolated(step)
   const watched = state.liveness.rings.successors(() => state.registry.roots())
   let next = Infinity
   for (const suspicion of state.liveness.suspicions.values()) {
     suspicion.deadline = Math.max(
       suspicion.deadline,
-      earliestVerdict(turn, suspicion.since),
+      earliestVerdict(step, suspicion.since),
       silentAt(state, suspicion),
     )
     if (now < suspicion.deadline) {
@@ -108,52 +108,52 @@ export function onSuspicionTimer(turn: Turn): void {
     const record = state.registry.get(suspicion.peerId)
     if (record === undefined || compareGenerations(record, suspicion) !== 0) continue
     if (!suspicion.verdict && !(suspicion.own && watched.includes(suspicion.peerId))) continue
-    declareDead(turn, record)
+    declareDead(step, record)
     // The link is useless.
-    dropLink(turn, suspicion.peerId)
-    widenReach(turn)
+    dropLink(step, suspicion.peerId)
+    widenReach(step)
   }
-  if (next < Infinity) setTimer(turn, 'suspicion', next)
+  if (next < Infinity) setTimer(step, 'suspicion', next)
 }
 
 /** Shortens timeouts when too few roots remain to confirm a suspicion. */
-export function reviewSuspicions(turn: Turn): void {
-  const { state } = turn
+export function reviewSuspicions(step: Step): void {
+  const { state } = step
   if (!isSmallMesh(state)) return
   for (const suspicion of state.liveness.suspicions.values())
-    if (suspicion.since + suspicionTimeout(state, suspicion) < suspicion.deadline) schedule(turn, suspicion)
+    if (suspicion.since + suspicionTimeout(state, suspicion) < suspicion.deadline) schedule(step, suspicion)
 }
 
 /**
  * Doubles the reach while this root is cut off. Most of the mesh is then unreachable, and detecting that one successor
  * at a time would take time proportional to its size.
  */
-function widenReach(turn: Turn): void {
-  const { state, now } = turn
+function widenReach(step: Step): void {
+  const { state, now } = step
   const { liveness, profile } = state
   if (!liveness.health.cutOff || now - liveness.widenedAt < profile.suspicion.min) return
   liveness.widenedAt = now
   liveness.rings.watch(2 * liveness.rings.reach)
-  turn.review = true
+  step.review = true
 }
 
 /**
  * A fully isolated root declares all roots dead at once, rather than in time proportional to the mesh size. It notifies
  * only its children, because its outbound traffic may still work.
  */
-export function declareAllDeadIfIsolated(turn: Turn): void {
-  if (!isIsolated(turn)) return
-  const { state } = turn
+export function declareAllDeadIfIsolated(step: Step): void {
+  if (!isIsolated(step)) return
+  const { state } = step
   const self = ownRecord(state).peerId
   for (const root of Array.from(state.registry.roots())) {
     if (root.peerId === self) continue
-    declareDead(turn, root, 'children')
-    dropLink(turn, root.peerId)
+    declareDead(step, root, 'children')
+    dropLink(step, root.peerId)
   }
 }
 
-function suspect(turn: Turn, accused: Omit<Accusation, 'by' | 'age'>, by: string, verdict: boolean): Suspicion {
-  const { state, now, rng } = turn
+function suspect(step: Step, accused: Omit<Accusation, 'by' | 'age'>, by: string, verdict: boolean): Suspicion {
+  const { state, now, rng } = step
   const { suspicions } = state.liveness
   const own = by === ownRecord(state).peerId
   const before = suspicions.get(accused.peerId)
@@ -171,18 +171,18 @@ function suspect(turn: Turn, accused: Omit<Accusation, 'by' | 'age'>, by: string
   }
   if ((own || suspicion.accusers.size <= CONFIRMATIONS) && !suspicion.accusers.has(by)) {
     suspicion.accusers.add(by)
-    emit(turn, { type: 'suspected', peerId: accused.peerId, by })
+    emit(step, { type: 'suspected', peerId: accused.peerId, by })
   }
   suspicions.set(accused.peerId, suspicion)
-  schedule(turn, suspicion)
+  schedule(step, suspicion)
   return suspicion
 }
 
-function schedule(turn: Turn, suspicion: Suspicion): void {
-  const { state, now } = turn
+function schedule(step: Step, suspicion: Suspicion): void {
+  const { state, now } = step
   // A confirmation can move the deadline into the past. Clamp it, or the late timer would look like a process pause.
   suspicion.deadline = Math.max(now, suspicion.since + suspicionTimeout(state, suspicion))
-  setTimerBy(turn, 'suspicion', suspicion.deadline)
+  setTimerBy(step, 'suspicion', suspicion.deadline)
 }
 
 /** When a suspect that has sent something will have been silent for its whole timeout. */
@@ -219,7 +219,7 @@ function dropQueued(state: CoreState, peerId: string): void {
   if (queued?.kind === 'suspect' && queued.accusation.by !== ownRecord(state).peerId) mesh.delete(key)
 }
 
-function wasNotified({ state, now }: Turn, peerId: string, rev: number): boolean {
+function wasNotified({ state, now }: Step, peerId: string, rev: number): boolean {
   const told = state.liveness.notified.get(peerId)
   return told !== undefined && told.rev >= rev && now - told.at < state.profile.suspicion.min / 2
 }

@@ -4,7 +4,7 @@ import { sameDigest } from '../registry/fact.ts'
 import type { State, Sync } from '../state/messages.ts'
 import { childLinks } from '../state/outbox.ts'
 import { onPage, sendSame, startPull } from './pull.ts'
-import { setTimer, setTimerBy, clearTimer, emit, isOwnChild, ownRecord, send, type Turn } from '../state/state.ts'
+import { setTimer, setTimerBy, clearTimer, emit, isOwnChild, ownRecord, send, type Step } from '../state/state.ts'
 import { applyChanges } from './verdict.ts'
 
 /*
@@ -13,140 +13,140 @@ import { applyChanges } from './verdict.ts'
  */
 
 /** Starts a sync. A joining actor pulls; any other sends its digest. */
-export function startSync(turn: Turn, to: string): void {
-  const { state } = turn
+export function startSync(step: Step, to: string): void {
+  const { state } = step
   state.counters.syncs++
   if (state.joined) {
-    sendDigest(turn, to)
+    sendDigest(step, to)
     return
   }
   // Send the record first, so that the peer (especially a parent) knows this actor before it reports `joined`.
-  sendOwnRecord(turn, to)
-  startPull(turn, to)
+  sendOwnRecord(step, to)
+  startPull(step, to)
 }
 
 /** Syncs with the parent on connecting, unless its registry arrived at spawn. */
-export function syncWithParent(turn: Turn, parent: string): void {
-  const { state, now } = turn
+export function syncWithParent(step: Step, parent: string): void {
+  const { state, now } = step
   if (!state.joined || state.parentLinks > 1) {
-    startSync(turn, parent)
+    startSync(step, parent)
     return
   }
-  sendOwnRecord(turn, parent)
+  sendOwnRecord(step, parent)
   state.outbox.mesh.delete(ownRecord(state).peerId)
   // Catch up on later changes after a delay, so as not to slow the first call.
-  setTimer(turn, 'sync', now + state.profile.batch)
+  setTimer(step, 'sync', now + state.profile.batch)
 }
 
-function sendOwnRecord(turn: Turn, to: string): void {
-  const { own, election } = turn.state
+function sendOwnRecord(step: Step, to: string): void {
+  const { own, election } = step.state
   if (own === undefined) return
-  send(turn, to, { type: 'facts', facts: [{ kind: 'record', known: own }], claim: election.claim ?? null })
+  send(step, to, { type: 'facts', facts: [{ kind: 'record', known: own }], claim: election.claim ?? null })
 }
 
 /** Joins with the registry that the parent sent at spawn. */
-export function applyInitialState(turn: Turn, { claim, facts }: State): void {
-  const { parent } = ownRecord(turn.state)
+export function applyInitialState(step: Step, { claim, facts }: State): void {
+  const { parent } = ownRecord(step.state)
   if (parent === undefined) return
-  mergeLeaderClaim(turn, claim, parent)
-  mergeFacts(turn, parent, 'sync', facts)
-  join(turn, false)
+  mergeLeaderClaim(step, claim, parent)
+  mergeFacts(step, parent, 'sync', facts)
+  join(step, false)
 }
 
 /** Sweeps expired entries and syncs with a random neighbour. */
-export function onSyncTimer(turn: Turn): void {
-  const { state, now, rng } = turn
+export function onSyncTimer(step: Step): void {
+  const { state, now, rng } = step
   state.registry.sweep(now)
-  keepOwnRecord(turn)
-  const partners = partnersOf(turn)
+  keepOwnRecord(step)
+  const partners = partnersOf(step)
   const partner = partners[Math.floor(rng() * partners.length)]
-  if (partner !== undefined) startSync(turn, partner)
+  if (partner !== undefined) startSync(step, partner)
   // Jitter keeps roots that started together from syncing together.
-  setTimer(turn, 'sync', now + state.profile.sync * (0.75 + rng() / 2))
+  setTimer(step, 'sync', now + state.profile.sync * (0.75 + rng() / 2))
 }
 
 /** Restores a child's own record, which is hidden and can expire until its parent is known. */
-function keepOwnRecord(turn: Turn): void {
-  const { registry, own } = turn.state
+function keepOwnRecord(step: Step): void {
+  const { registry, own } = step.state
   if (own === undefined || own.record.status === 'left' || registry.stored(own.record.peerId) !== undefined) return
-  applyChanges(turn, registry.mergeRecord(own, turn.now).changes)
+  applyChanges(step, registry.mergeRecord(own, step.now).changes)
 }
 
 /** Marks this actor as joined: the first sync is done, or there is no peer. */
-export function join(turn: Turn, alone: boolean): void {
-  if (turn.state.joined) return
-  turn.state.joined = true
-  turn.review = true
-  clearTimer(turn, 'join')
-  emit(turn, { type: 'joined', alone })
+export function join(step: Step, alone: boolean): void {
+  if (step.state.joined) return
+  step.state.joined = true
+  step.review = true
+  clearTimer(step, 'join')
+  emit(step, { type: 'joined', alone })
 }
 
 /** Answers a neighbour's digest. */
-export function onSync(turn: Turn, from: string, { digest, claim }: Sync): void {
-  mergeLeaderClaim(turn, claim, from)
-  if (sameDigest(digest, turn.state.registry.digest)) sendSame(turn, from)
-  else if (!startPull(turn, from, digest)) {
-    if (from === ownRecord(turn.state).parent) syncSoon(turn, from)
+export function onSync(step: Step, from: string, { digest, claim }: Sync): void {
+  mergeLeaderClaim(step, claim, from)
+  if (sameDigest(digest, step.state.registry.digest)) sendSame(step, from)
+  else if (!startPull(step, from, digest)) {
+    if (from === ownRecord(step.state).parent) syncSoon(step, from)
     // Let the child pull instead of waiting.
-    else if (isOwnChild(turn.state, from)) sendDigest(turn, from)
+    else if (isOwnChild(step.state, from)) sendDigest(step, from)
   }
 }
 
 /** Syncs a neighbour that turned out to be a child, since it missed the facts forwarded until now. */
-export function onChildKnown(turn: Turn, child: string): void {
-  if (turn.state.links.has(child) && isOwnChild(turn.state, child)) sendDigest(turn, child)
+export function onChildKnown(step: Step, child: string): void {
+  if (step.state.links.has(child) && isOwnChild(step.state, child)) sendDigest(step, child)
 }
 
 /** Retries a throttled pull. The parent is a child's only source and sends its digest only once. */
-function syncSoon(turn: Turn, parent: string): void {
-  const { pullAt = -Infinity } = turn.state.links.get(parent) ?? {}
-  if (pullAt > turn.now) setTimerBy(turn, 'sync', pullAt)
+function syncSoon(step: Step, parent: string): void {
+  const { pullAt = -Infinity } = step.state.links.get(parent) ?? {}
+  if (pullAt > step.now) setTimerBy(step, 'sync', pullAt)
 }
 
 /** Merges a page of a neighbour's registry. */
-export function onState(turn: Turn, from: string, message: State): void {
-  const { state } = turn
-  mergeLeaderClaim(turn, message.claim, from)
+export function onState(step: Step, from: string, message: State): void {
+  const { state } = step
+  mergeLeaderClaim(step, message.claim, from)
   const before = state.registry.digest
-  mergeFacts(turn, from, 'sync', message.facts)
+  mergeFacts(step, from, 'sync', message.facts)
   const news = !sameDigest(before, state.registry.digest)
-  const progress = message.answer ? 'stray' : onPage(turn, from, message, news)
+  const progress = message.answer ? 'stray' : onPage(step, from, message, news)
   // Children have no other source for these changes.
-  if (news && !message.more) for (const child of childLinks(state)) if (child !== from) sendDigest(turn, child)
-  if (progress === 'busy' && !state.joined) pullFromAnyone(turn, from)
+  if (news && !message.more) for (const child of childLinks(state)) if (child !== from) sendDigest(step, child)
+  if (progress === 'busy' && !state.joined) pullFromAnyone(step, from)
   const same = !message.answer && !message.more && sameDigest(message.digest, state.registry.digest)
   if (progress !== 'done' && !same) return
   const link = state.links.get(from)
   if (link !== undefined) link.isSynced = true
   const own = ownRecord(state)
   if (link?.joining !== undefined) {
-    if (!state.joined) pullFromAnyone(turn, from)
-  } else if (own.parent === undefined ? state.registry.hasRoot(from) : from === own.parent) join(turn, false)
+    if (!state.joined) pullFromAnyone(step, from)
+  } else if (own.parent === undefined ? state.registry.hasRoot(from) : from === own.parent) join(step, false)
 }
 
 /** Pulls from a random available neighbour, to spread the load of joiners. Another joiner is asked only once. */
-export function pullFromAnyone(turn: Turn, except?: string): void {
-  const partners = partnersOf(turn).filter((peerId) => {
-    const link = turn.state.links.get(peerId)
+export function pullFromAnyone(step: Step, except?: string): void {
+  const partners = partnersOf(step).filter((peerId) => {
+    const link = step.state.links.get(peerId)
     return peerId !== except && !(link?.joining !== undefined && link.isSynced)
   })
-  const first = Math.floor(turn.rng() * partners.length)
+  const first = Math.floor(step.rng() * partners.length)
   for (let index = 0; index < partners.length; index++) {
     const partner = partners[(first + index) % partners.length]
-    if (partner !== undefined && startPull(turn, partner)) return
+    if (partner !== undefined && startPull(step, partner)) return
   }
 }
 
-function sendDigest(turn: Turn, to: string): void {
-  const { state } = turn
-  send(turn, to, { type: 'sync', digest: state.registry.digest, claim: state.election.claim ?? null })
+function sendDigest(step: Step, to: string): void {
+  const { state } = step
+  send(step, to, { type: 'sync', digest: state.registry.digest, claim: state.election.claim ?? null })
 }
 
 /**
  * A child syncs with its parent. A root syncs with all neighbours except children, which start their own syncs. This
  * includes unregistered neighbours, which may need to learn that they were declared dead.
  */
-export function partnersOf({ state }: Turn): string[] {
+export function partnersOf({ state }: Step): string[] {
   const { parent } = ownRecord(state)
   if (parent !== undefined) return state.links.has(parent) ? [parent] : []
   return [...state.links.keys()].filter((peerId) => state.registry.stored(peerId)?.record.parent === undefined)

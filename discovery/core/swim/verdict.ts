@@ -1,3 +1,4 @@
+import { setNewest } from '../../../node/async/bounded.ts'
 import type { ActorRecord } from '../../records/record.ts'
 import type { Change } from '../registry/change.ts'
 import type { EndNotice } from '../registry/fact.ts'
@@ -5,21 +6,20 @@ import { keepAddresses } from './lost-roots.ts'
 import { noteSlow } from './overload.ts'
 import type { Message } from '../state/messages.ts'
 import { enqueue, type Audience } from '../state/outbox.ts'
-import { noteOlderRoot } from '../state/peer-profiles.ts'
 import { noteRoot } from '../election/partition-weight.ts'
-import { type CoreState, emit, ownRecord, type Turn } from '../state/state.ts'
+import { type CoreState, emit, ownRecord, type Step } from '../state/state.ts'
 import { compareLeaderClaims } from '../state/token.ts'
 import { compareGenerations } from '../registry/version.ts'
 
 /** Declares an actor dead on local evidence and publishes the notice. */
-export function declareDead(turn: Turn, { peerId, inc, rev }: ActorRecord, audience: Audience = 'mesh'): void {
-  const { state, now } = turn
+export function declareDead(step: Step, { peerId, inc, rev }: ActorRecord, audience: Audience = 'mesh'): void {
+  const { state, now } = step
   const end: EndNotice = { peerId, inc, rev, state: 'dead', by: ownRecord(state).peerId, age: 0 }
   const merge = state.registry.mergeEnd(end, now)
   if (merge.outcome !== 'new') return
   state.counters.verdicts++
-  applyChanges(turn, merge.changes)
-  enqueue(turn, audience, { kind: 'end', end })
+  applyChanges(step, merge.changes)
+  enqueue(step, audience, { kind: 'end', end })
 }
 
 /**
@@ -40,42 +40,41 @@ export function repeatsDeaths({ registry, outbox, election }: CoreState, message
 }
 
 /** Emits registry changes and updates the state that depends on the set of roots. */
-export function applyChanges(turn: Turn, changes: readonly Change[]): void {
-  const { state } = turn
+export function applyChanges(step: Step, changes: readonly Change[]): void {
+  const { state } = step
   for (const change of changes) {
-    emit(turn, change)
+    emit(step, change)
     if (change.record.parent !== undefined) continue
-    turn.review = true
-    onRootChange(turn, change)
-    noteRoot(turn, change)
-    noteOlderRoot(turn, change)
+    step.review = true
+    onRootChange(step, change)
+    noteRoot(step, change)
     state.lost.delete(change.record.peerId)
     state.refusing.delete(change.record.peerId)
     const { name, inc } = change.record
-    if (change.type === 'down' && change.why === 'dead') keepAddresses(turn, change.record, { name, inc })
+    if (change.type === 'down' && change.why === 'dead') keepAddresses(step, change.record, { name, inc })
   }
 }
 
-function onRootChange(turn: Turn, { type, record }: Change): void {
-  const { state } = turn
+function onRootChange(step: Step, { type, record }: Change): void {
+  const { state } = step
   const self = ownRecord(state).peerId
   const { rings } = state.liveness
   if (type === 'up') rings.add(record.peerId, self)
   else if (type === 'down') rings.remove(record.peerId, self)
   state.liveness.notified.delete(record.peerId)
-  clearSuspicion(turn, record, type === 'down')
+  clearSuspicion(step, record, type === 'down')
 }
 
 /** Removes a suspicion that was refuted or confirmed. */
-function clearSuspicion(turn: Turn, { peerId, inc, rev }: ActorRecord, ended: boolean): void {
-  const { state } = turn
+function clearSuspicion(step: Step, { peerId, inc, rev }: ActorRecord, ended: boolean): void {
+  const { state } = step
   const { suspicions } = state.liveness
   const suspicion = suspicions.get(peerId)
   if (suspicion === undefined || (!ended && compareGenerations({ inc, rev }, suspicion) <= 0)) return
   suspicions.delete(peerId)
-  if (!ended && inc === suspicion.inc) emit(turn, { type: 'refuted', peerId })
+  if (!ended && inc === suspicion.inc) emit(step, { type: 'refuted', peerId })
   // A late death notice comes from a healed partition, and says nothing about the load.
-  if (!ended && inc === suspicion.inc && !suspicion.verdict) noteSlow(turn, peerId)
+  if (!ended && inc === suspicion.inc && !suspicion.verdict) noteSlow(step, peerId)
   const mine = suspicion.accusers.has(ownRecord(state).peerId)
   if (!ended && mine && inc === suspicion.inc) state.counters.falseSuspicions++
 }
@@ -84,17 +83,34 @@ function clearSuspicion(turn: Turn, { peerId, inc, rev }: ActorRecord, ended: bo
  * Declares banned peers dead, which also hides their descendants. Their records are ignored while the ban lasts.
  * Afterwards they refute the death notice as usual.
  */
-export function onBanned(turn: Turn, peerIds: readonly string[]): void {
-  const { state } = turn
+export function onBanned(step: Step, peerIds: readonly string[]): void {
+  const { state } = step
   const self = ownRecord(state).peerId
   state.banned = new Set(peerIds.filter((peerId) => peerId !== self))
   for (const peerId of state.banned) {
     state.dials.delete(peerId)
     state.hints.delete(peerId)
     const known = state.registry.stored(peerId)
-    if (known !== undefined) declareDead(turn, known.record)
+    if (known !== undefined) declareDead(step, known.record)
   }
-  turn.review = true
+  step.review = true
+}
+
+/** Shuts an actor out until it restarts, which may be its upgrade. A root's death also hides its descendants. */
+export function onTooOld(step: Step, record: ActorRecord): void {
+  const { state } = step
+  setNewest(state.tooOld, record.peerId, record.inc, state.limits.exited)
+  if (record.parent === undefined && ownRecord(state).parent === undefined) declareDead(step, record)
+}
+
+/** Whether a message is from an actor that is too old, and has no record that shows its restart. */
+export function isShutOut({ tooOld }: CoreState, from: string, message: Message): boolean {
+  const inc = tooOld.get(from)
+  if (inc === undefined) return false
+  const facts = 'facts' in message ? message.facts : []
+  return !facts.some(
+    (fact) => fact.kind === 'record' && fact.known.record.peerId === from && fact.known.record.inc > inc,
+  )
 }
 
 /** Whether an actor or its root is banned. */

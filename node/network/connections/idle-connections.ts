@@ -60,7 +60,7 @@ interface Use {
   isAsking: boolean
   /** A peer that asks many times at once must not cause as many dials. */
   isDialling: boolean
-  /** Set if the peer is of an earlier release, or this side cannot dial it. */
+  /** Set if the peer is no actor, or this side cannot dial it. */
   staysOpen: boolean
 }
 
@@ -124,7 +124,7 @@ export class IdleConnections {
 
   #useOf(id: PeerId): Use {
     const peer = id.toString()
-    const use = this.#uses.get(peer) ?? {
+    return this.#uses.getOrInsertComputed(peer, () => ({
       id,
       peer,
       bytes: -1,
@@ -132,9 +132,7 @@ export class IdleConnections {
       isAsking: false,
       isDialling: false,
       staysOpen: false,
-    }
-    this.#uses.set(peer, use)
-    return use
+    }))
   }
 
   /** Whether nothing has used a peer's connections since the last check, and nothing depends on them. */

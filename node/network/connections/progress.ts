@@ -83,9 +83,7 @@ let isSampling = false
 
 /** Its clock starts at the first call for a connection. */
 export function progressOf(connection: Connection): Progress {
-  const progress = byConnection.get(connection) ?? new Progress(connection)
-  byConnection.set(connection, progress)
-  return progress
+  return byConnection.getOrInsertComputed(connection, () => new Progress(connection))
 }
 
 /** Samples the send queues of some connections with sockets, with one read of the kernel's table. */

@@ -3,8 +3,8 @@ import { deriveFrom, MAX_SECRETS, type MeshSecrets } from '../security/mesh-secr
 
 /*
  * A handoff request asks a root to pass the socket to one of its descendants. It is framed as a multistream-select
- * proposal. So a root that ignores it, for any reason, leaves libp2p to refuse it: current versions hang up,
- * because the header is missing, and those of earlier releases answer "na".
+ * proposal. So a root that ignores it, for any reason, leaves libp2p to refuse it. That hangs up, because the header
+ * is missing.
  */
 
 const HANDOFF_PROTOCOL = '/greenroom/handoff/1'

@@ -58,11 +58,10 @@ export class ObservedPorts {
    * @throws Error when the relay is unreachable or does not answer
    */
   async use<T>(relay: string, signal: AbortSignal, work: (port: ObservedPort) => Promise<T>): Promise<T> {
-    const entry = this.#open.get(relay) ?? {
+    const entry = this.#open.getOrInsertComputed(relay, () => ({
       users: 0,
       made: withLoopTimeout(SEEN_MS, (limit) => this.#make(relay, limit), { signal: this.#closing }),
-    }
-    this.#open.set(relay, entry)
+    }))
     entry.users += 1
     try {
       const port = await entry.made

@@ -8,11 +8,6 @@ import { LoopTimer } from '../../scopes/loop-timer.ts'
 
 /** Milliseconds that a caller waits for a reservation. The request goes on after that: the relay may be busy. */
 const RESERVE_WAIT_MS = 3_000
-/**
- * Milliseconds between renewals, which only relays of version 0.1.0 need. Those drop a reservation two hours after its
- * first renewal, so a little over an hour takes it again within seconds.
- */
-const RENEW_RESERVATION_MS = 3_602_000
 
 type Components = Pick<CircuitRelayTransportComponents, 'addressManager' | 'connectionManager'>
 
@@ -20,7 +15,7 @@ type Components = Pick<CircuitRelayTransportComponents, 'addressManager' | 'conn
  * Listens at one relay.
  *
  * Unlike libp2p's listener it survives a failed reservation, so that a node starts without its relay and can try again.
- * It also accepts a reservation made over a unix socket, and renews by elapsed time instead of by the wall clock.
+ * It also accepts a reservation made over a unix socket, and never renews one: it lasts as long as the connection.
  */
 export class RelayListener extends TypedEventEmitter<ListenerEvents> implements Listener {
   /** The relay's address, with its peer id. */
@@ -31,7 +26,6 @@ export class RelayListener extends TypedEventEmitter<ListenerEvents> implements 
   readonly #components: Components
   #peer: PeerId | undefined
   #addresses: Multiaddr[] = []
-  #renewal: NodeJS.Timeout | undefined
   #closed = false
 
   constructor(store: ReservationStore, components: Components) {
@@ -44,10 +38,6 @@ export class RelayListener extends TypedEventEmitter<ListenerEvents> implements 
   /** Takes or renews the reservation. Never rejects: see {@link failure}. */
   async listen(address: Multiaddr): Promise<void> {
     this.relay = address.decapsulate('/p2p-circuit').toString()
-    clearInterval(this.#renewal)
-    this.#renewal = setInterval(() => {
-      if (this.#addresses.length > 0) void this.listen(address)
-    }, RENEW_RESERVATION_MS).unref()
     const late = Promise.withResolvers<never>()
     const timer = new LoopTimer(RESERVE_WAIT_MS, () => late.reject(new Error(`no answer within ${RESERVE_WAIT_MS} ms`)))
     timer.unref()
@@ -71,7 +61,6 @@ export class RelayListener extends TypedEventEmitter<ListenerEvents> implements 
   async close(): Promise<void> {
     this.#closed = true
     this.#addresses = []
-    clearInterval(this.#renewal)
   }
 
   async #reserve(): Promise<void> {

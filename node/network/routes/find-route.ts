@@ -12,7 +12,7 @@ import type { RoutePlan, SearchWidth, Stop } from './route-map.ts'
 /** The time to find a route. It starts again while the peer is alive and only busy. @limit Connections */
 export const ROUTE_SEARCH_MS = 8_000
 
-const SIGNS_OF_LIFE: ReadonlySet<Refusal> = new Set(['too-far', 'full', 'peer-off', 'peer-older'])
+const SIGNS_OF_LIFE: ReadonlySet<Refusal> = new Set(['too-far', 'full', 'peer-off'])
 
 /** Connects to a peer through a root that reaches both, or by having the peer dial this actor. */
 export async function findRoute(
@@ -94,11 +94,10 @@ class RouteSearch {
     const { map, history } = this.#route
     const planner = map.planner()
     if (planner === undefined) return await map.plan?.(this.#peer, history, this.#width)
-    const root = `the root ${planner.slice(-8)}, which chooses its relays,`
-    this.#unplanned = `${root} has not answered: try again`
+    this.#unplanned = `the root ${planner.slice(-8)}, which chooses its relays, has not answered: try again`
     const connection = await openCarrier(this.#route, planner, {}, signal)
-    const { status, plan } = await ask(connection, { verb: 'plan', peer: this.#peer }, signal)
-    this.#unplanned = status === 'older' ? `${root} runs a release before 0.7.0: upgrade it` : undefined
+    const { plan } = await ask(connection, { verb: 'plan', peer: this.#peer }, signal)
+    this.#unplanned = undefined
     return plan
   }
 

@@ -25,8 +25,11 @@ export interface Situation {
 export type Attempt = 'dial' | 'fail' | SearchWidth
 
 /**
- * Dozens of roots look for one that has died, and each would otherwise dial eight relays. Their failure ends in a verdict,
- * so one relay is too few even in an overload: the same firewall may block it. Discovery repeats its other dials.
+ * Chooses whether to search for a relay to a peer that does not answer its dial, and how many relays to ask.
+ *
+ * A call asks any relay. Discovery asks fewer where it can, because it repeats its dials. If the peer has probably just
+ * died, both begin with the relays that are already connected: dozens of roots look for it, and each would otherwise dial
+ * eight. That holds in an overload too. The failure ends in a verdict, and a single relay may be behind the same firewall.
  */
 export function nextAttempt(history: History, situation: Situation): Attempt {
   const { now, isCall, mayBeRemote, isOverloaded, isSuspect } = situation

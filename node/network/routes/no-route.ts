@@ -15,15 +15,12 @@ export type Refusal =
   | 'too-far'
   | 'off'
   | 'full'
-  | 'older'
   | 'peer-off'
-  | 'peer-older'
 
 const OF_RELAY: Readonly<Partial<Record<Refusal, string>>> = {
   unreachable: 'cannot be reached',
   off: "has relay: 'off'",
   full: 'relays as many connections as it can',
-  older: 'runs a release before 0.7.0, and relays once it is upgraded',
 }
 
 const OFF = "has relay: 'off', or listens only on loopback, so it is not relayed: remove that option"
@@ -36,11 +33,9 @@ export function describeNoRoute(
   refusals: readonly (readonly [relay: string, refusal: Refusal])[],
 ): string {
   const ends = `${self.name} has no route to ${showActor({ name: plan.name, id: peer })}: its addresses do not answer`
-  const has = (wanted: Refusal): boolean => refusals.some(([, refusal]) => refusal === wanted)
+  const isPeerOff = plan.isOff || refusals.some(([, refusal]) => refusal === 'peer-off')
   if (self.isOff) return `${ends}, and the program of ${self.name} ${OFF}, or open a port of the other to it`
-  if (plan.isOff || has('peer-off')) return `${ends}, and its program ${OFF}, or open a port of it`
-  if (has('peer-older'))
-    return `${ends}, and it runs a release before 0.7.0, which accepts a relay only with relay: 'use': upgrade ${plan.name}`
+  if (isPeerOff) return `${ends}, and its program ${OFF}, or open a port of it`
   const answers = refusals.map(([relay, refusal]) => `${relay} ${OF_RELAY[refusal] ?? 'is not connected to it'}`)
   const asked = answers.length === 0 ? '' : ` (${answers.join('; ')})`
   return `${ends}, and no root relays between the two${asked}. If it is running, ${ROUTE_ADVICE}`

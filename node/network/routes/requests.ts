@@ -47,20 +47,14 @@ const answerShape = v.object({
 
 type Frames = ReturnType<typeof lpStream>
 
-/** Sends a request and returns the final answer. A peer without the protocol answers `older`. */
+/** Sends a request and returns the final answer. */
 export async function ask(
   connection: Connection,
   request: Request,
   signal: AbortSignal,
   onBusy?: () => void,
 ): Promise<Answer> {
-  let stream: Stream
-  try {
-    stream = await connection.newStream(ROUTE_PROTOCOL, { signal })
-  } catch (error) {
-    if ((error as Error).name === 'UnsupportedProtocolError') return { status: 'older' }
-    throw error
-  }
+  const stream = await connection.newStream(ROUTE_PROTOCOL, { signal })
   try {
     const frames = lpStream(stream, { maxDataLength: MAX_ROUTE_BYTES })
     await write(frames, request, signal)

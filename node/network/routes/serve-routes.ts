@@ -3,7 +3,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { LoopTimer, withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { onAbort } from '../../scopes/on-abort.ts'
 import { ATTEMPT_DELAY_MS } from '../connections/dial-race.ts'
-import { circuitOf, isRelayed, relaysIn } from '../connections/multiaddrs.ts'
+import { circuitOf, relaysIn } from '../connections/multiaddrs.ts'
 import { answers } from '../connections/unresponsive-connections.ts'
 import { countCircuits, MAX_RELAYED_CONNECTIONS } from '../nat/relay-limits.ts'
 import { NotDialled, openCarrier, type RouteParts } from './carriers.ts'
@@ -102,19 +102,15 @@ async function relay(route: RouteParts, peer: string, { asker, signal }: Context
   }
   const prepared = await prepare().catch(answerOfMessenger)
   if (prepared === undefined) return { status: (await isFar(route, peer)) ? 'too-far' : 'no-route' }
-  // An older peer accepts relayed connections if it listens at some relay.
-  if (prepared.status === 'older' && !addresses.some(isRelayed)) return { status: 'peer-older' }
-  if (prepared.status !== 'ok' && prepared.status !== 'older') return prepared
+  if (prepared.status !== 'ok') return prepared
   await parts.relayForAll()
   return { status: 'ok' }
 }
 
-/** A root that cannot ask its child to dial, because it is older or refuses relays, answers for that child. */
+/** A root that cannot ask its child to dial, because it refuses relays, answers for that child. */
 function answerOfMessenger(error: unknown): Answer | undefined {
   const errors: unknown[] = error instanceof AggregateError ? error.errors : []
-  const statuses = new Set(errors.map((one) => one instanceof NotDialled && one.status))
-  if (statuses.has('older')) return { status: 'peer-older' }
-  return statuses.has('off') ? { status: 'peer-off' } : undefined
+  return errors.some((one) => one instanceof NotDialled && one.status === 'off') ? { status: 'peer-off' } : undefined
 }
 
 /** Whether the peer answers through another relay. */

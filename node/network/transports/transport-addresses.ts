@@ -3,7 +3,7 @@ const WEBSOCKET =
 
 /**
  * Marks a TCP or unix address as nanomsg. Multiaddrs have no code for it. Registering one would change the whole
- * process, and older peers could not dial a record that contains it. They parse this suffix and skip the address.
+ * process.
  */
 export const SP_SUFFIX = '/sni/nanomsg'
 const SP = /^\/(?:(ip[46]|dns[46]?)\/([^/]+)\/tcp\/(\d+)|unix\/([^/]+))\/sni\/nanomsg(?:\/p2p\/[^/]+)?$/

@@ -5,11 +5,9 @@ import { expectMembers, secretOf, STOLEN } from '../../cli/support/reboot.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
-import { INSTALL_MS } from '../../support/installed.ts'
 import { Machine, type Peer } from '../../support/machine.ts'
 import { Mount, newSecret } from '../../support/mount.ts'
 import { QUIET } from '../../support/quiet.ts'
-import { releasedBuild } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
 vi.setConfig({ testTimeout: deadline(60_000) })
@@ -119,24 +117,6 @@ describe('a running mesh', () => {
     expect(secretOf(intruder.machine)).toBe(leaked)
     await Promise.all([seed, latePeer, intruderPeer].map(async (peer) => await peer.stop()))
   })
-
-  test(
-    'passes a mounted secret on to a member of 0.7.0, which does not read its own mount',
-    async () => {
-      const [first, ...later] = [newSecret(), newSecret(), newSecret()]
-      const a = pod('a', first)
-      const seed = await a.machine.up('a')
-      const old = pod('old', first, seed)
-      const peer = await old.machine.with({ build: await releasedBuild('0.7.0') }).up('old')
-      for (const secret of later) {
-        a.mount.update(secret)
-        await untilAllHave(secret, a, old)
-      }
-      expect(JSON.parse(await a.machine.run('rotate', '--json'))).toMatchObject({ confirmed: ['a', 'old'] })
-      await stopQuietly(seed, peer)
-    },
-    INSTALL_MS,
-  )
 
   test('keeps its secret while the mount holds something else, and says so once', async () => {
     const [first, next] = [newSecret(), newSecret()]

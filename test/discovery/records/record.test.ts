@@ -22,6 +22,7 @@ const root: ActorRecord = {
   seq: 3,
   addrs: ['/ip4/127.0.0.1/tcp/4001'],
   status: 'up',
+  protocol: 1,
   modules: ['film', 'greenroom/theatre'],
   meta: { tags: ['gpu', 'zone=eu'], groups: ['workers'], version: '1.2.3' },
 }
@@ -48,7 +49,7 @@ describe('a signed record', () => {
     expect(isRoot(opened)).toBe(record.parent === undefined)
   })
 
-  test('is plain msgpack that released versions read, and theirs opens', async () => {
+  test('is plain msgpack that a stock library reads and writes', async () => {
     const record = {
       ...root,
       name: 'a\uD800'.repeat(20),

@@ -1,12 +1,10 @@
 import { readFileSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { PROGRAM } from '../../features/debug/support/session.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
-import { checkout } from '../../support/installed.ts'
-import { releasedBuild } from '../../support/released.ts'
 import { whyNoNetwork } from '../support/network.ts'
 import { Star, STEP_MS } from './support/star.ts'
 
@@ -72,18 +70,6 @@ describe.skipIf(reason !== undefined)(
       expect(JSON.parse(await star.greenroom(...profile))).toHaveProperty('nodes')
       await star.on('vault', 'revoke', holder)
       expect(await (await star.command('laptop', ...profile)).waitForExit(STEP_MS)).toMatchObject({ code: 1 })
-    })
-
-    test('a host of 0.7.0 is named as the one to upgrade', async () => {
-      const build = await releasedBuild('0.7.0')
-      using star = new Star('berlin')
-      await star.open()
-      const args = ['up', '--name', 'berlin', '--allow-spawn', '--allow-debug']
-      await star.start('berlin', relative(checkout, join(build, 'cli/index.ts')), ...args)
-      await star.untilListed('berlin')
-      await expect(star.greenroom('profile', 'berlin', '--output', '-')).rejects.toThrow(/0\.7\.0.*upgrade.*berlin/)
-      using session = star.terminal('laptop', 'run', '--debug', PROGRAM, 'bare')
-      await session.see(/without the debugger: GreenroomError: the debug agent[^]*0\.7\.0[^]*upgrade[^]*miner/)
     })
 
     test.for(['laptop', 'hub'])(

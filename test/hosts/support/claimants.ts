@@ -3,7 +3,7 @@ import { pathToFileURL } from 'node:url'
 import { expect } from 'vitest'
 import { type ProfileName, profiles } from '../../../discovery/records/profile.ts'
 import type { Program } from '../../support/program.ts'
-import { type Release, releasedBuild } from '../../support/released.ts'
+import { lastReleaseBuild } from '../../support/last-release.ts'
 import { whyNoFirewall } from './firewall.ts'
 import { type Machines, startMachines } from './machines.ts'
 import { shareSecret } from './member.ts'
@@ -16,8 +16,7 @@ const HANDOVER_MS = 2 * profiles.wan.claimLease
 
 export interface Side {
   readonly profile: ProfileName
-  /** Default this checkout. */
-  readonly release?: Release
+  readonly isLastRelease?: boolean
 }
 
 /** Hosts that share the secret of mesh `hosts`, around a router that can filter. */
@@ -38,7 +37,7 @@ export async function startClaimant(
   machines: Machines,
   host: Host,
   name: string,
-  { profile, release }: Side,
+  { profile, isLastRelease }: Side,
   { quorum = ['first'], port = PORT, hasPort = true, isElastic = false } = {},
 ): Promise<Program> {
   const listen = `/ip4/${host.address}/tcp/${port}`
@@ -54,7 +53,7 @@ export async function startClaimant(
   }
   const program = await machines.start(host, 'test/hosts/fixtures/claiming-program.ts', {
     args: [JSON.stringify(options)],
-    env: { LIBRARY_URL: release && pathToFileURL(`${await releasedBuild(release)}/index.ts`).href },
+    env: { LIBRARY_URL: isLastRelease ? pathToFileURL(`${await lastReleaseBuild()}/index.ts`).href : undefined },
   })
   await program.waitForLine('ready', 20_000)
   await meet(program, 'first')

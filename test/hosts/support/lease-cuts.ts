@@ -1,12 +1,8 @@
 // Partitions between roots of different profiles and releases, in which a claim must keep one holder.
 import { setTimeout as delay } from 'node:timers/promises'
-import { beforeEach, describe, expect, test } from 'vitest'
+import { expect } from 'vitest'
 import { profiles } from '../../../discovery/records/profile.ts'
-import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
-import { INSTALL_MS } from '../../support/installed.ts'
 import type { Program } from '../../support/program.ts'
-import { type Release, releasesBefore } from '../../support/released.ts'
-import { sideBySide } from '../../support/side-by-side.ts'
 import {
   contend,
   expectHandover,
@@ -19,16 +15,16 @@ import {
 } from './claimants.ts'
 import { block, type Verdict } from './firewall.ts'
 import { monotonic } from './monotonic.ts'
-import { type Host, whyNoNetwork } from './network.ts'
+import type { Host } from './network.ts'
 
-const { loopback, lan, wan } = profiles
+const { lan, wan } = profiles
 export const RESET = 'reject with tcp reset'
 export const LOOPBACK: Side = { profile: 'loopback' }
 export const LAN: Side = { profile: 'lan' }
 export const WAN: Side = { profile: 'wan' }
 
 export type Cut = [holder: Side, where: 'root' | 'child', arbiter: Side, verdict: Verdict]
-type Election = [arbiter: Side, voters: Side, verdict: Verdict]
+export type Election = [arbiter: Side, voters: Side, verdict: Verdict]
 
 /** Cuts a holder off from the arbiter. Returns the milliseconds until it lost the claim, and until the claim moved. */
 export async function cutOff(
@@ -83,46 +79,5 @@ export async function cutOffArbiter(
   )
   const [before, after] = await untilHandover(arbiter, ...voters)
   expect(after.from).toBeGreaterThan(before.until)
-  // In a mesh that this build began, the tokens of releases before 0.7.0 sort below.
-  expect(after.token > before.token).toBe(!releasesBefore('0.7.0').includes(ofVoters.release!))
-}
-
-/** Defines the tests of leases between this build and a release. */
-export function describeLeasesBeside(release: Release): void {
-  const reason = whyNoNetwork()
-  const why = reason === undefined ? '' : `: ${reason}`
-  describe.skipIf(reason !== undefined)(`leases beside release ${release}${why}`, { timeout: INSTALL_MS }, () => {
-    expectNothingLeft()
-    // The cases of one test run side by side, and a skip must not come from within them.
-    beforeEach(({ skip }) => meshHosts(1, skip)[Symbol.dispose]())
-
-    test('give a claim one holder', async ({ skip }) => {
-      // A released arbiter takes a refusal for a death, so its firewall drops.
-      const cuts: Cut[] = [
-        [{ ...WAN, release }, 'root', LOOPBACK, RESET],
-        [{ ...LAN, release }, 'child', LOOPBACK, 'drop'],
-        [WAN, 'root', { ...LOOPBACK, release }, 'drop'],
-        [LAN, 'child', { ...LOOPBACK, release }, 'drop'],
-      ]
-      await sideBySide(cuts, (cut) => cutOff(cut, skip))
-    })
-
-    test('are not lengthened for its holder with the same profile', async ({ skip }) => {
-      const { movedMs } = await cutOff([{ ...LAN, release }, 'child', LAN, 'drop'], skip)
-      expect(movedMs).toBeLessThan(wan.claimLease - lan.claimRenew)
-    })
-
-    test('are not shortened under its arbiter with the same profile', async ({ skip }) => {
-      const { lostMs } = await cutOff([LAN, 'child', { ...LAN, release }, 'drop'], skip)
-      expect(lostMs).toBeGreaterThan(loopback.claimLease)
-    })
-
-    test('let one root run the work', async ({ skip }) => {
-      const elections: Election[] = [
-        [{ ...WAN, release }, LAN, RESET],
-        [WAN, { ...LAN, release }, 'drop'],
-      ]
-      await sideBySide(elections, (election) => cutOffArbiter(election, skip))
-    })
-  })
+  expect(after.token > before.token).toBe(true)
 }

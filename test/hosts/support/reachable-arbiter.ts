@@ -1,7 +1,6 @@
 import { expect } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import type { Program } from '../../support/program.ts'
-import type { Release } from '../../support/released.ts'
 import { meshHosts, startClaimant } from './claimants.ts'
 import type { Host } from './network.ts'
 
@@ -20,7 +19,7 @@ export async function tryClaim(program: Program): Promise<string> {
 }
 
 /** Restarts the host of two programs that cannot reach each other. It must lead again, and grant rising tokens. */
-export async function restartHost(release: Release | undefined, skip: (why: string) => never): Promise<void> {
+export async function restartHost(isLastRelease: boolean, skip: (why: string) => never): Promise<void> {
   using machines = meshHosts(3, skip)
   const [hub, one, two] = machines.hosts as [Host, Host, Host]
   const profile = 'loopback'
@@ -31,13 +30,7 @@ export async function restartHost(release: Release | undefined, skip: (why: stri
   await first[Symbol.asyncDispose]()
   for (const program of [shop, mail]) program.type('watch')
   await Promise.any([shop, mail].map((program) => program.waitForLine(/^arbiter: (shop|mail)/, LIMIT)))
-  await using _ = await startClaimant(
-    machines,
-    hub,
-    'first',
-    { profile, ...(release && { release }) },
-    { isElastic: true },
-  )
+  await using _ = await startClaimant(machines, hub, 'first', { profile, isLastRelease }, { isElastic: true })
   const follows = (program: Program): boolean => linesAfter(program, 'arbiter: ').at(-1) === 'first'
   await eventually('the host leads', () => follows(shop) && follows(mail), LIMIT)
   tokens.push(await tryClaim(shop), await tryClaim(mail))

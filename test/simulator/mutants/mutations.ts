@@ -105,8 +105,8 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a promise to one arbiter binds against another',
     file: 'state/electorate.ts',
-    find: 'return turn.now < boundUntil(turn, candidate)',
-    replace: 'return boundUntil(turn, candidate) === Infinity',
+    find: 'return step.now < boundUntil(step, candidate)',
+    replace: 'return boundUntil(step, candidate) === Infinity',
     seed: 0,
   },
   {
@@ -119,7 +119,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'an arbiter whose lease has run out steps down',
     file: 'election/election.ts',
-    find: 'if (leadership !== undefined && turn.now >= leadership.leaseUntil) stepDown(turn)',
+    find: 'if (leadership !== undefined && step.now >= leadership.leaseUntil) stepDown(step)',
     replace: '',
     seed: 0,
   },
@@ -127,7 +127,7 @@ export const mutations: readonly KnownMutation[] = [
     rule: 'the lease counts from the sending of a beat',
     file: 'election/leadership.ts',
     find: 'const latest = Math.max(sentAt, leadership.acked.get(member)?.sentAt ?? sentAt)',
-    replace: 'const latest = turn.now',
+    replace: 'const latest = step.now',
     plan: leases,
     seed: 0,
   },
@@ -191,7 +191,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: "a root passes its children's news on",
     file: 'swim/merge.ts',
-    find: "if (fromChild) enqueue(turn, 'mesh', fact)",
+    find: "if (fromChild) enqueue(step, 'mesh', fact)",
     replace: 'if (fromChild) continue',
     plan: { nodes: 6, faults: ['newChild', 'edits'] },
     seed: 2,
@@ -199,7 +199,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a parent hands news down to its children',
     file: 'swim/merge.ts',
-    find: "else if (via !== 'sync') enqueue(turn, 'children', fact)",
+    find: "else if (via !== 'sync') enqueue(step, 'children', fact)",
     replace: '',
     plan: { nodes: 16, faults: ['newChild', 'edits'] },
     seed: 0,
@@ -230,14 +230,14 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a closed connection is a reason to dial, never a verdict',
     file: 'swim/links.ts',
-    find: 'addDial(turn, peerId, record.addrs, record.inc, now + redialDelay(turn, peerId)).urgent = true',
-    replace: 'onRefused(turn, { ...addDial(turn, peerId, record.addrs, record.inc, now), refusals: Infinity })',
+    find: 'addDial(step, peerId, record.addrs, record.inc, now + redialDelay(step, peerId)).urgent = true',
+    replace: 'onRefused(step, { ...addDial(step, peerId, record.addrs, record.inc, now), refusals: Infinity })',
     seed: 0,
   },
   {
     rule: 'roots are probed',
     file: 'swim/probes.ts',
-    find: 'if (now + timerSlack >= liveness.nextProbeAt) probeNext(turn)',
+    find: 'if (now + timerSlack >= liveness.nextProbeAt) probeNext(step)',
     replace: 'if (now >= liveness.nextProbeAt) liveness.nextProbeAt = now + state.profile.probe.interval',
     plan: { faults: ['powerLoss', 'edits'] },
     seed: 51,
@@ -253,13 +253,13 @@ export const mutations: readonly KnownMutation[] = [
     rule: 'a suspect is told with every probe',
     file: 'swim/probes.ts',
     find: 'if (suspicion === undefined) return',
-    replace: 'if (suspicion === undefined || turn.now > 0) return',
+    replace: 'if (suspicion === undefined || step.now > 0) return',
     seed: 19,
   },
   {
     rule: 'nobody waits for the word of those who have died meanwhile',
     file: 'swim/suspicion.ts',
-    find: 'if (suspicion.since + suspicionTimeout(state, suspicion) < suspicion.deadline) schedule(turn, suspicion)',
+    find: 'if (suspicion.since + suspicionTimeout(state, suspicion) < suspicion.deadline) schedule(step, suspicion)',
     replace: 'continue',
     scenario: lostPower,
     seed: 3,
@@ -275,8 +275,8 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'who hears nobody gives all others up at one moment',
     file: 'swim/suspicion.ts',
-    find: 'if (!isIsolated(turn)) return',
-    replace: 'if (turn.now >= 0) return',
+    find: 'if (!isIsolated(step)) return',
+    replace: 'if (step.now >= 0) return',
     scenario: heardNobody,
     seed: 0,
   },
@@ -427,7 +427,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a leaving arbiter that may not know all holders hands nothing over',
     file: 'leases/claim-table.ts',
-    find: ' || turn.now < table.openAt',
+    find: ' || step.now < table.openAt',
     replace: '',
     scenario: briefArbiter,
     seed: 0,
@@ -435,7 +435,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a suspect hears of it as soon as there is a link to it',
     file: 'swim/links.ts',
-    find: '  notifySuspect(turn, peerId)\n',
+    find: '  notifySuspect(step, peerId)\n',
     replace: '',
     scenario: newLinks,
     seed: 0,
@@ -452,10 +452,10 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'refusals free no claim',
     file: 'core.ts',
-    find: '      links.onDialled(turn, input.peerId, input.outcome)\n',
+    find: '      links.onDialled(step, input.peerId, input.outcome)\n',
     replace: `const before = state.registry.get(input.peerId)
-      links.onDialled(turn, input.peerId, input.outcome)
-      if (before && !state.registry.get(input.peerId)) claims.sendLastRenewal(turn, before.peerId, before.inc)\n`,
+      links.onDialled(step, input.peerId, input.outcome)
+      if (before && !state.registry.get(input.peerId)) claims.sendLastRenewal(step, before.peerId, before.inc)\n`,
     plan: firewalls,
     seed: 14,
   },
@@ -470,7 +470,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: "a holder uses the reply's profile",
     file: 'leases/claims.ts',
-    find: 'shorterProfile(state.profile, profileNamed(state, profile))',
+    find: 'shorterProfile(state.profile, profileNamed(state, message.profile))',
     replace: 'state.profile',
     scenario: longerHolder,
     seed: 0,
@@ -486,8 +486,8 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: "the grace period uses the voters' longest profile",
     file: 'leases/claim-table.ts',
-    find: 'longestProfileWithOlder(turn, leadership.longest)',
-    replace: 'longestProfileWithOlder(turn, turn.state.profile)',
+    find: 'lease } = leadership.longest',
+    replace: 'lease } = state.profile',
     scenario: shorterSuccessor,
     seed: 0,
   },

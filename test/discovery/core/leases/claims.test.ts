@@ -33,7 +33,7 @@ function want(id: number, name: string, more: Partial<ClaimRequest> = {}): Claim
 }
 
 function claims(actor: string, round: number, wants: readonly ClaimRequest[], life = 1): Claims {
-  return { type: 'claims', actor, life, round, wants }
+  return { type: 'claims', actor, life, round, wants, profile: 'loopback' }
 }
 
 /** What an actor was answered last. */
@@ -155,7 +155,7 @@ describe('a new arbiter', () => {
     for (const id of ['a', 'b']) core.meet(id, below)
     return core
   }
-  const fence = { ...earlier, serial: 7 }
+  const fence = { ...earlier, serial: 7, offset: 0 }
 
   test('adopts the names and fences that holders report', () => {
     const core = successor()
@@ -194,9 +194,9 @@ describe('a new arbiter', () => {
     core.meet('old', { inc: 0 })
     core.hear('old', { type: 'state', facts: [], claim: { token, held: true }, ...nothingMore(core) })
     core.hear('old', { type: 'facts', facts: [], claim: { token, held: false } })
-    const grants = [{ actor: 'a', life: 2, id: 1, name: 'crown', fence: { ...token, serial: 3 } }]
+    const grants = [{ actor: 'a', life: 2, id: 1, name: 'crown', fence: { ...token, serial: 3, offset: 0 }, round: 0 }]
     for (const id of ['a', 'b']) core.meet(id, below)
-    core.hear('old', { type: 'books', token, grants })
+    core.hear('old', { type: 'books', token, grants, released: [] })
     core.hear('old', { type: 'facts', facts: [recordFact('old', { inc: 0, seq: 1, status: 'left' })], claim: null })
     core.pass(lease)
     expect(core.state.election.leadership?.token.term).toBe(2)
@@ -211,13 +211,13 @@ describe('a new arbiter', () => {
   test('accepts a handover only from the previous arbiter', () => {
     const core = successor()
     const token = { term: 4, inc: 1, peerId: 'former' }
-    core.hear('a', { type: 'books', token, grants: [] })
+    core.hear('a', { type: 'books', token, grants: [], released: [] })
     expect(core.state.claims.inherited).toBeUndefined()
   })
 
   test('does not judge what a later arbiter has granted', () => {
     const core = successor()
-    const later = { term: 99, inc: 1, peerId: 'later', serial: 1 }
+    const later = { term: 99, inc: 1, peerId: 'later', serial: 1, offset: 0 }
     expect(sent(core.hear('a', claims('a', 9, [want(1, 'crown', { fence: later })])), 'granted')).toEqual([])
   })
 })
@@ -232,10 +232,19 @@ describe('a claimant', () => {
     return core
   }
   const token = { term: 3, inc: 1, peerId: 'arb' }
-  const fence = { ...token, serial: 1 }
+  const fence = { ...token, serial: 1, offset: 0 }
 
   function grant(core: CoreHarness, round: number, answers: readonly Answer[]): Effect[] {
-    return core.hear('arb', { type: 'granted', actor: 'me', life: 5, round, arbiter: token, answers })
+    return core.hear('arb', {
+      type: 'granted',
+      actor: 'me',
+      life: 5,
+      round,
+      arbiter: token,
+      answers,
+      profile: 'loopback',
+      missing: null,
+    })
   }
 
   test('tells the arbiter at once, and again before its lease has run out', () => {
@@ -255,7 +264,7 @@ describe('a claimant', () => {
       type: 'claimed',
       id: 1,
       name: 'crown',
-      fence: { ...fence, offset: 0 },
+      fence,
     })
     expect(holds(core.state, 1, asked + claimLease - 1)).toBe(true)
     expect(holds(core.state, 1, asked + claimLease)).toBe(false)
@@ -372,6 +381,7 @@ describe('an actor between a claimant and the arbiter', () => {
       arbiter: token,
       answers: [],
       profile: 'lan',
+      missing: null,
     } as const
     expect(sent(root.hear('arb', answer), 'granted')).toEqual([{ to: 'child', message: answer }])
   })

@@ -438,7 +438,7 @@ test('whoever leaves dials nobody any more', () => {
   expect(sent(core.pass(10_000), 'prevote')).toEqual([])
 })
 
-test('a link that is not wanted stays while its other end sends probes, as one of an earlier release does', () => {
+test('a link that is not wanted stays while its other end sends probes', () => {
   const core = root()
   const names = Array.from({ length: 40 }, (_, index) => `z${index}`)
   for (const name of names) core.meet(name, { inc: 0 })

@@ -1,7 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { profiles } from '../../../../discovery/records/profile.ts'
 import { deadline } from '../../../support/headroom.ts'
-import { type Release, releasedBuild } from '../../../support/released.ts'
 import { whyNoFirewall } from '../../support/firewall.ts'
 import { monotonic } from '../../support/monotonic.ts'
 import { makeNetwork, whyNoNetwork } from '../../support/network.ts'
@@ -40,16 +39,14 @@ export function whyNoScenario(): string | undefined {
   return whyNoFirewall(network.hosts[0]!)
 }
 
-/** Plays a scenario up to the first round that breaks a law. @param release default this checkout */
-export async function play(scenario: Scenario, release?: Release): Promise<Result> {
-  // No release has `singleton` yet.
-  const hasSingleton = release === undefined
+/** Plays a scenario up to the first round that breaks a law. */
+export async function play(scenario: Scenario): Promise<Result> {
   const tasks = {
     root: ['reportDeaths', 'reportStalls', 'listen', 'holdClaim'],
-    child: ['listen', hasSingleton ? 'runSingleton' : 'holdClaim'],
+    child: ['listen', 'runSingleton'],
   } as const
-  using world = new World(scenario.sites, { tasks, build: release && (await releasedBuild(release)) })
-  const game = new Game(world, hasSingleton ? ['claim', 'singleton'] : ['claim'])
+  using world = new World(scenario.sites, { tasks })
+  const game = new Game(world, ['claim', 'singleton'])
   const faults: string[] = []
   for (const steps of scenario.rounds) {
     faults.push(...(await game.playRound(steps).catch((error: unknown) => [String(error)])))

@@ -91,7 +91,7 @@ test.each(['dialler', 'acceptor'])('a silent call or stream of the %s keeps its 
   await untilClosed(a, streaming!)
 })
 
-test('a peer stays connected if it cannot be dialled, is of an earlier release, or is to be kept', async () => {
+test('a peer stays connected if it cannot be dialled, is no actor, or is to be kept', async () => {
   await using mesh = await openMesh(5)
   const [a, hidden, earlier, kept, other] = mesh.actors as InProcessActor[] as [InProcessActor, ...InProcessActor[]]
   const addressesOf = (id: string) => mesh.actors.find((one) => one.id === id)?.target.addresses

@@ -46,17 +46,13 @@ test.each([0, 2])("a reservation that was renewed %i times outlasts libp2p's two
   await expectRelayed(child, relay)
 })
 
-test.each([-3, 3])('a relay whose clock is off by %i hours is asked to renew after an hour', async (hours) => {
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+test.each([-3, 3])('a relay whose clock is off by %i hours still relays', async (hours) => {
   // The relay reads Date.now() and its client new Date().
   vi.spyOn(Date, 'now').mockImplementation(() => new Date().getTime() + hours * HOUR_MS)
   await using root = await host({ relays: true })
   const relay = relayAddress(root.addresses())!
   await using child = await host()
   await child.listenAt(relay)
-  const newStream = vi.spyOn(await child.connect(root.peerId, []), 'newStream')
-  vi.advanceTimersByTime(1.1 * HOUR_MS)
-  await eventually('it renews', () => newStream.mock.calls.some(([protocol]) => String(protocol).endsWith('/hop')))
   await expectRelayed(child, relay)
 })
 

@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { type Program, startProgram } from '../../../../support/program.ts'
 import { block, type Verdict } from '../../../support/firewall.ts'
 import type { Machines } from '../../../support/machines.ts'
@@ -38,16 +37,14 @@ export class Fleet {
   readonly #scenario: Scenario
   readonly #machines: Machines
   readonly #names: NameServer
-  readonly #build: string | undefined
   readonly #secret = randomBytes(32)
   #started = 0
 
-  /** @param machines that of the jobs, and then one for each site @param build the folder of another build */
-  constructor(scenario: Scenario, machines: Machines, names: NameServer, build: string | undefined) {
+  /** @param machines that of the jobs, and then one for each site */
+  constructor(scenario: Scenario, machines: Machines, names: NameServer) {
     this.#scenario = scenario
     this.#machines = machines
     this.#names = names
-    this.#build = build
     for (const host of machines.hosts) machines.network.askForNames(host, this.#hostOf(JOBS))
   }
 
@@ -88,11 +85,9 @@ export class Fleet {
       XDG_RUNTIME_DIR: files,
       XDG_STATE_HOME: join(files, 'state'),
       XDG_CONFIG_HOME: join(files, 'config'),
-      LIBRARY_URL: this.#build && pathToFileURL(join(this.#build, 'index.ts')).href,
     }
     const args = [JSON.stringify(this.#planOf(site, label))]
-    const fromModules = this.#build !== undefined
-    const program = await startProgram(CALLER, { args, env, command: host.command, fromModules })
+    const program = await startProgram(CALLER, { args, env, command: host.command })
     await program.waitForLine(/^ready$/, START_MS)
     const caller = { label, site, program, startedAt: monotonic() }
     this.callers.push(caller)

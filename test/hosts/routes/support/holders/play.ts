@@ -2,7 +2,6 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { profiles } from '../../../../../discovery/records/profile.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { deadline } from '../../../../support/headroom.ts'
-import { type Release, releasedBuild } from '../../../../support/released.ts'
 import { startMachines } from '../../../support/machines.ts'
 import { monotonic } from '../../../support/monotonic.ts'
 import { startNameServer } from '../../../support/name-server.ts'
@@ -22,12 +21,11 @@ const CALM_MS = 2_000
 /** With `replicas`, a new caller does not vote for this long. */
 const ABSTAIN_MS = profiles.lan.claimLease + profiles.lan.lease
 
-/** Plays all steps, unless the mesh fails to recover from one. @param release default this checkout */
-export async function play(scenario: Scenario, release?: Release): Promise<Result> {
-  const build = release && (await releasedBuild(release))
+/** Plays all steps, unless the mesh fails to recover from one. */
+export async function play(scenario: Scenario): Promise<Result> {
   using machines = startMachines(1 + scenario.sites.length)
   await using names = await startNameServer(machines.hosts[0]!)
-  const fleet = new Fleet(scenario, machines, names, build)
+  const fleet = new Fleet(scenario, machines, names)
   using witness = new Witness(fleet.callers)
   const game = new Game(scenario, fleet, witness)
   await game.play().catch((error: unknown) => game.fail(String(error)))

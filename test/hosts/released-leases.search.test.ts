@@ -1,4 +1,0 @@
-import { ALL_RELEASES } from '../support/released.ts'
-import { describeLeasesBeside } from './support/lease-cuts.ts'
-
-for (const release of ALL_RELEASES.slice(1, -1)) describeLeasesBeside(release)
