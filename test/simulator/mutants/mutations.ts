@@ -389,8 +389,8 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a new arbiter grants free names after the leases of the one before',
     file: 'leases/claim-table.ts',
-    find: "if (knowing === 'nothing') table.openAt = at + lease + claimLease",
-    replace: '',
+    find: 'first || complete ? now : now + lease + claimLease',
+    replace: 'now',
     plan: { electorate: 'quorum', mode: 'safety', nodes: 5, faults: ['crashArbiter', 'restart', 'pauses'] },
     seed: 16,
   },
@@ -419,7 +419,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a leaving arbiter hands over who holds what',
     file: 'leases/claim-table.ts',
-    find: 'grants.push({ actor: party.actor, life: party.life, id, name, fence, round, replica })',
+    find: 'grants.push({ actor: party.actor, life: party.life, id, name, fence, round: party.round, replica })',
     replace: '',
     plan: { mode: 'safety', faults: ['arbiterLeaves', 'newRoot'] },
     seed: 0,

@@ -40,7 +40,7 @@ export const replicaMutations: readonly KnownMutation[] = [
     ...voting,
     rule: 'the holder counts its lease from its request',
     find: 'const until = backedAt +',
-    replace: 'const until = turn.now +',
+    replace: 'const until = step.now +',
     seed: 1,
   },
   {
