@@ -45,7 +45,7 @@ async function checkArbiter({ state, self, rpc }: Discovery, scope: CancelScope)
         'use singleton(name, work), which runs in one of the actors that call it',
     )
   } catch (error) {
-    // An arbiter of an older release, or one without a route, may well run the work.
+    // An arbiter without a route may well run the work.
     if (!scope.cancelled)
       areaLog('discovery').info(`${arbiter} did not tell whether it has called runOnArbiter: ${describeError(error)}`)
   }

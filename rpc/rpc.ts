@@ -140,7 +140,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
       () => pingBehindData(connection),
       () => probeWaitMs(connection),
     )
-  // Older releases time a client's whole frame out, so a large one would break its lane if the link slowed down.
+  // No peer waits for a client's stalled frame, so a large one would break its lane if the link slowed down.
   const owners = new WireOwners(violations, stats, isAlive, options.isClient === true ? undefined : newLaneWindow)
   network.onFlood((peer) => violations.flood(peer))
   let findBelow: (peerId: string) => Target | undefined = () => undefined

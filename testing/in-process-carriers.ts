@@ -1,4 +1,5 @@
 import { Cancelled, describeError } from '../node/errors/errors.ts'
+import { toCancelled, toSentCancel } from '../node/errors/why-code.ts'
 import type { Network } from '../node/network/network.ts'
 import { areaLog } from '../node/actor/log.ts'
 import { MeshSecrets } from '../node/network/security/mesh-secrets.ts'
@@ -74,7 +75,7 @@ class InProcessCarrier implements Carrier {
   send(message: ParentMessage): void {
     const scope = this.#carriers.machineScope ?? currentScope()
     if (message.type === 'boot') this.#boot = scope.run(async () => await this.#start(message))
-    else if (message.type === 'cancel') void this.#end(new Cancelled(message.by, message.why))
+    else if (message.type === 'cancel') void this.#end(toCancelled(message))
     else if (message.type === 'access') void this.#boot?.then(() => this.#runtime?.applyAccess(message))
     else if (isParentRequest(message)) void this.#runtime?.scope.run(async () => await this.#requests?.handle(message))
   }
@@ -128,7 +129,7 @@ class InProcessCarrier implements Carrier {
     if (this.#ending) return
     this.#ending = true
     this.#requests?.flush()
-    this.#events.onMessage({ type: 'cancelled', by: reason.by, why: reason.why })
+    this.#events.onMessage({ type: 'cancelled', ...toSentCancel(reason) })
     await this.#runtime?.stop(reason)
     this.#exit('it has ended', 0)
   }

@@ -11,7 +11,7 @@ import { ActorProcess, whyNotStarted } from '../../nursery/process/actor-process
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { ChildMessage, ParentRequest } from '../../nursery/process/boot-message.ts'
 import type { Carrier, CarrierEvents } from '../../nursery/process/carrier.ts'
-import { isHostLeaving } from '../../nursery/process/planned-stop.ts'
+import { hasWhyCode, toCancelled, type Why } from '../../node/errors/why-code.ts'
 import { type ChildRecorder, whyCancelled } from '../../nursery/events/report.ts'
 import { guardedOnOpenHost, hostedOwners } from '../../nursery/process/hosted-owners.ts'
 import { inheritedSettings, makeBootMessage } from '../../nursery/runtime/make-boot-message.ts'
@@ -153,7 +153,7 @@ export class HostedActor {
         return
       case END:
         void this.#process.end(
-          because(new Cancelled(frame.by, frame.why), frame.cause),
+          because(toCancelled(frame), frame.cause),
           frame.isNormal ? undefined : this.#options.order.graceMs,
         )
         return
@@ -188,14 +188,19 @@ export class HostedActor {
    *
    * @param cause for the history; by default the loss of the owner
    */
-  giveUp(why: string, maxGraceMs = LOST_GRACE_MS, cause: string | object = this.owner): void {
+  giveUp(reason: string | Why, maxGraceMs = LOST_GRACE_MS, cause: string | object = this.owner): void {
     if (this.#exited) return
     const { runtime, order } = this.#options
+    const given = typeof reason === 'string' ? { why: reason } : reason
     if (!this.#events.some(({ type }) => type === 'givenUp')) {
-      log[isHostLeaving(why) ? 'info' : 'warn'](`stopping '${order.name}', hosted for ${order.owner.name}: ${why}`)
-      this.#emit({ type: 'givenUp', why })
+      const level = hasWhyCode(given, 'hostLeaves') ? 'info' : 'warn'
+      log[level](`stopping '${order.name}', hosted for ${order.owner.name}: ${given.why}`)
+      this.#emit({ type: 'givenUp', ...given })
     }
-    void this.#process.end(because(new Cancelled(runtime.actor.name, why), cause), Math.min(order.graceMs, maxGraceMs))
+    void this.#process.end(
+      because(new Cancelled(runtime.actor.name, given.why), cause),
+      Math.min(order.graceMs, maxGraceMs),
+    )
   }
 
   /** Stops waiting for the owner and releases the placement. */
@@ -227,8 +232,8 @@ export class HostedActor {
           events.onError(cause)
           if (this.#process.pid === undefined) this.#refuse(cause)
         },
-        onExit: (how, code) => {
-          events.onExit(how, code)
+        onExit: (how, code, signal) => {
+          events.onExit(how, code, signal)
           void this.#finish(this.#process.killed ?? how, code)
         },
       },

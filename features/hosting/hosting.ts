@@ -9,7 +9,7 @@ import { libp2pWire, memoryWires, type Wire } from '../../rpc/wire/wire.ts'
 import type { ActorRuntime, LiveNursery } from '../../nursery/runtime/actor-runtime.ts'
 import { NurseryRecorder } from '../../nursery/events/report.ts'
 import { whyNotStarted } from '../../nursery/process/actor-process.ts'
-import { whyHostLeaves } from '../../nursery/process/planned-stop.ts'
+import { whyOf } from '../../node/errors/why-code.ts'
 import { HostedActor } from './hosted-actor.ts'
 import { HOSTS_GROUP } from '../../nursery/placement/host-choice.ts'
 import type { HostingOptions } from './feature.ts'
@@ -102,8 +102,9 @@ class Hosting {
     })
     scope.onCancel((reason) => {
       unlisten()
+      const why = whyOf('hostLeaves', `(${reason.by}: ${reason.why})`)
       for (const hosted of this.#placements.values()) {
-        if (this.#running.has(hosted)) hosted.giveUp(whyHostLeaves(reason), HOST_STOP_GRACE_MS, reason)
+        if (this.#running.has(hosted)) hosted.giveUp(why, HOST_STOP_GRACE_MS, reason)
         else hosted.forget()
       }
     })

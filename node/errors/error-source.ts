@@ -2,7 +2,7 @@
 // stack, so the answer travels with the error.
 import { randomBytes } from 'node:crypto'
 import { fileURLToPath } from 'node:url'
-import { GreenroomError, LimitExceeded } from './errors.ts'
+import { GreenroomError } from './errors.ts'
 import { isError } from './is-error.ts'
 import { isInPackage } from './stack-place.ts'
 
@@ -84,7 +84,7 @@ export function describeId(thrown: unknown): { id?: string } {
   return id === undefined ? {} : { id }
 }
 
-/** Reverses {@link describeSource}. Releases before 0.5.0 send neither field. @param stack empty if none was sent */
+/** Reverses {@link describeSource}. Pages and some stored errors have neither field. @param stack empty if none was sent */
 export function noteSource(error: Error, { source, id }: Record<string, unknown>, stack: string): void {
   const isKnown = source === 'app' || source === 'request' || source === 'unforeseen'
   sources.set(error, isKnown ? source : guess(error, stack))
@@ -107,8 +107,6 @@ function guess(error: Error, stack: string): ErrorSource {
 }
 
 function classify(error: Error, stack: unknown): ErrorSource {
-  // Replicas of release 0.5.0 have that limit, and its message names fields.
-  if (error instanceof LimitExceeded && error.limit === 'MAX_INDEXED_BYTES') return 'unforeseen'
   if (error instanceof GreenroomError && REQUEST_CODES.has(error.code)) return 'request'
   const frame = topFrame(error, stack)
   if (frame === undefined || isInPackage(frame) || isNative(error) || PACKAGES_NAME.test(error.name))

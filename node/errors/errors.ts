@@ -351,7 +351,7 @@ export function describeDeath(error: unknown, name: string): string {
   return error.message.startsWith(known) ? error.message.slice(known.length) : describeError(error)
 }
 
-/** Begins the message of an {@link ActorDied}. A peer sends the rest only as part of that message. Do not reword it. */
+/** Begins the message of an {@link ActorDied}. {@link describeDeath} cuts it off, also from a peer's message. */
 function deathOpening(actor: ActorRef): string {
   return `${showActor(actor)} died: `
 }

@@ -220,7 +220,7 @@ export function isDiskFull(error: unknown): boolean {
   const cause = systemErrorIn(error)
   if (!isError(cause)) return false
   const { code, errno } = cause as NodeJS.ErrnoException
-  // Older versions of libuv have no name for EDQUOT.
+  // libuv has no name for EDQUOT.
   return code === 'ENOSPC' || code === 'EDQUOT' || errno === -system.errno.EDQUOT
 }
 

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { lstat, rm } from 'node:fs/promises'
 import { connect } from 'node:net'
 
-/** Node 22 silently truncates a longer socket path. */
+/** The longest path of a socket that the system takes. */
 export const MAX_PATH_BYTES: number = process.platform === 'linux' ? 107 : 103
 
 /** Removes the file of a socket whose listener was killed. */

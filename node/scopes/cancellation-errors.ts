@@ -52,7 +52,7 @@ export function consistsOf(error: unknown, test: (error: unknown) => boolean, in
   }
 }
 
-/** Detects a `SuppressedError` from `using` by its shape, because older Node versions lack the class. */
+/** Detects a `SuppressedError` from `using` by its shape, because Safari and compilers have classes of their own. */
 export function isSuppressed(error: unknown): error is Error & { error: unknown; suppressed: unknown } {
   return isError(error) && 'suppressed' in error && 'error' in error
 }

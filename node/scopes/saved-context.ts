@@ -9,7 +9,10 @@ const RESOURCE_TYPE = 'greenroom'
 export class SavedContext {
   readonly #resource = new AsyncResource(RESOURCE_TYPE)
 
-  /** Runs a function in a copy of the context. Without the copy, `enterWith` would change the saved values on Node 22. */
+  /**
+   * Runs a function in a copy of the context. Without the copy, `enterWith` would change the saved values under
+   * `--no-async-context-frame`.
+   */
   run<T>(body: () => T): T {
     return this.#resource.runInAsyncScope(copyContext).runInAsyncScope(body)
   }

@@ -103,7 +103,7 @@ export function isRunning(pid: number, startedAt: string | null): boolean {
 /**
  * Whether a pid still belongs to the process that recorded it; undefined if the system does not say.
  *
- * @param recordedAt milliseconds since the epoch. The first release recorded no start time on macOS, but a process that
+ * @param recordedAt milliseconds since the epoch. It serves for a record without a start time: a process that
  * started after the record was written cannot have written it.
  */
 export function isSameProcess(pid: number, startedAt: string | null, recordedAt: number): boolean | undefined {

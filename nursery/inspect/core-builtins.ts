@@ -36,7 +36,7 @@ import { isWanted, keyOf, latestOf, type Observed, type ObserveRequest, type Rec
 import { readVitalsOf } from './read-vitals.ts'
 import { withoutErrorTexts } from './without-error-texts.ts'
 import { vouchingBuiltins } from '../placement/vouching.ts'
-import { whyDrained } from '../process/planned-stop.ts'
+import { toCancelled, whyOf } from '../../node/errors/why-code.ts'
 import { setupBuiltin } from '../spawn/serve-setup.ts'
 
 /** Default timeout for descendants to return their history. */
@@ -101,7 +101,7 @@ export const core: Feature = {
       const act = note(runtime, 'drain', by, { why: reason })
       const audited = options.parent === undefined ? sendAuditCopies(rpc, discovery, act) : undefined
       const [isComplete] = await Promise.all([drain.run(drainMs), audited, delay(EVENT_FLUSH_MS)])
-      drain.stopReason ??= because(new Cancelled(showRequester(by), whyDrained(reason)), act)
+      drain.stopReason ??= because(toCancelled({ by: showRequester(by), ...whyOf('drained', reason) }), act)
       scope.cancel(drain.stopReason)
       return isComplete
     }),

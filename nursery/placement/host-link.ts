@@ -3,6 +3,7 @@ import { backoffMs } from '../../node/async/backoff.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { describeError, type ProtocolError } from '../../node/errors/errors.ts'
+import { type SentCancel } from '../../node/errors/why-code.ts'
 import type { Network } from '../../node/network/network.ts'
 import { BLOCKED_MS, withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import type { Target } from '../../rpc/caller/target.ts'
@@ -102,7 +103,16 @@ export class HostLink {
   #receivedAt = 0
   #checkedAt = 0
   #lastEvent = 0
-  #end: readonly [type: typeof END, by: string, why: string, isNormal: boolean, cause?: string] | undefined
+  #end:
+    | readonly [
+        type: typeof END,
+        by: string,
+        why: string,
+        isNormal: boolean,
+        cause: string | null,
+        whyCode: string | null,
+      ]
+    | undefined
   #watch: MeshTimer | undefined
   #wake: (() => void) | undefined
   #probing = false
@@ -115,9 +125,9 @@ export class HostLink {
   }
 
   /** Asks the hosting root to end the actor, now or as soon as it is reached again. */
-  end(by: string, why: string, isNormal: boolean, cause?: string): void {
+  end({ by, why, whyCode }: SentCancel, isNormal: boolean, cause?: string): void {
     if (this.#end !== undefined || this.#state === 'over') return
-    this.#end = cause === undefined ? [END, by, why, isNormal] : [END, by, why, isNormal, cause]
+    this.#end = [END, by, why, isNormal, cause ?? null, whyCode ?? null]
     if (this.#state === 'dialling') this.#dialling.abort(new Error('the placement was abandoned'))
     else this.#send(this.#end)
   }

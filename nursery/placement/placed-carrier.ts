@@ -23,7 +23,7 @@ import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { type BootMessage, isParentRequest, type ParentMessage } from '../process/boot-message.ts'
 import type { Carrier, CarrierEvents, Shutdown } from '../process/carrier.ts'
 import { isMissingCode } from '../process/missing-code.ts'
-import { isHostLeaving } from '../process/planned-stop.ts'
+import { hasWhyCode, type SentCancel } from '../../node/errors/why-code.ts'
 import type { ActorSpec, HostSelection } from '../process/actor-spec.ts'
 import { hostsFor, noHost, rankHosts } from './host-choice.ts'
 import { HostLink, openSpawnWire } from './host-link.ts'
@@ -78,7 +78,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
   #pid: number | undefined
   #peer: { readonly id: string; readonly treeKey: Uint8Array } | undefined
   #order: SpawnOrder | undefined
-  #reason: { readonly by: string; readonly why: string } | undefined
+  #reason: SentCancel | undefined
   #isHurried = false
   #gone = false
   #late: MeshTimer | undefined
@@ -123,13 +123,13 @@ export class PlacedCarrier implements Carrier, Shutdown {
 
   /** Asks the hosting root to stop the actor. The hosting root kills it at once if it is still booting. */
   kill(why: string): boolean {
-    if (this.#order !== undefined) this.#end(this.#options.runtime.self.name, why)
+    if (this.#order !== undefined) this.#end({ by: this.#options.runtime.self.name, why })
     else queueMicrotask(() => this.#exit('it was not started', null))
     return false
   }
 
-  end({ by, why }: Cancelled, _isUp: boolean, cause?: string): void {
-    this.#end(by, why, !this.#isHurried, cause)
+  end(reason: Cancelled, _isUp: boolean, cause?: string): void {
+    this.#end(reason, !this.#isHurried, cause)
   }
 
   startGracePeriod(): void {}
@@ -143,10 +143,10 @@ export class PlacedCarrier implements Carrier, Shutdown {
     stopTimer(this.#late)
   }
 
-  #end(by: string, why: string, isNormal = false, cause?: string): void {
-    this.#reason ??= { by, why }
+  #end(reason: SentCancel, isNormal = false, cause?: string): void {
+    this.#reason ??= reason
     this.#unwanted.abort(new Error('the placement was abandoned'))
-    this.#link?.end(by, why, isNormal, cause)
+    this.#link?.end(reason, isNormal, cause)
   }
 
   /**
@@ -290,7 +290,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
         return
       case 'givenUp': {
         const how = `its hosting root ${host} is stopping it: ${event.why}`
-        if (isHostLeaving(event.why)) this.#events.onPlanned?.(how)
+        if (hasWhyCode(event, 'hostLeaves')) this.#events.onPlanned?.(how)
         this.#events.onLost?.(how)
         return
       }

@@ -39,9 +39,8 @@ export function lostEndMs(graceMs: number): number {
 }
 
 /**
- * The longest time from the last answered heartbeat to the actor's exit. A hosting root of an older release notices the
- * timeout only when its next heartbeat is due. All times come from the order, so the profile of the hosting root does
- * not matter.
+ * The longest time from the last answered heartbeat to the actor's exit. One `beatMs` is a margin for a late timer
+ * of the hosting root. All times come from the order, so the profile of that root does not matter.
  */
 export function goneAfterMs({ beatMs, lostAfterMs }: PlacementTimes, graceMs: number): number {
   return lostAfterMs + beatMs + lostEndMs(graceMs)

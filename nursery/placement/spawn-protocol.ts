@@ -1,5 +1,6 @@
 import type { Metadata } from '../../discovery/records/metadata.ts'
 import { ProtocolError } from '../../node/errors/errors.ts'
+import { type Why } from '../../node/errors/why-code.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
 import type { EncodedFailure } from '../../rpc/codec/error-codec.ts'
 import type { StackPolicy } from '../../rpc/wire/tree-auth.ts'
@@ -69,7 +70,7 @@ export interface SpawnOrder {
   readonly warmActors: number
   /** Trace context of the spawn. */
   readonly trace: string | undefined
-  /** Whether the owner will run a set-up function. An older build ignores this, and its actor lacks the built-in. */
+  /** Whether the owner will run a set-up function. */
   readonly hasSetup?: boolean | undefined
   readonly beatMs: number
   readonly lostAfterMs: number
@@ -87,8 +88,8 @@ export type PlacementEvent =
   | Extract<ChildMessage, { type: 'ready' | 'bootFailed' | 'crashed' | 'cancelled' }>
   | { readonly type: 'step'; readonly step: StepName; readonly why: string }
   /** The hosting root is stopping the actor on its own initiative. */
-  | { readonly type: 'givenUp'; readonly why: string }
-  /** `planned` says why, if the end was planned. Older hosting roots omit it. */
+  | ({ readonly type: 'givenUp' } & Why)
+  /** `planned` says why, if the end was planned. */
   | {
       readonly type: 'exited'
       readonly how: string
@@ -101,6 +102,7 @@ export type RelayedReply = Extract<ChildMessage, { type: 'described' | 'recalled
 
 const { count } = v
 const text = v.map(v.string, (whole) => whole.slice(0, MAX_REASON_CHARS))
+const whyCode = v.lenient(text)
 const placement = v.text(PLACEMENT_ID_LENGTH, PLACEMENT_ID_LENGTH)
 const failure = v.unchecked<EncodedFailure>()
 
@@ -117,9 +119,9 @@ const event: v.Shape<PlacementEvent> = v.variant('type', [
     }),
   ),
   v.object({ type: v.oneOf('crashed'), failure }),
-  v.object({ type: v.oneOf('cancelled'), by: text, why: text }),
+  v.object({ type: v.oneOf('cancelled'), by: text, why: text, whyCode }),
   v.object({ type: v.oneOf('step'), step: v.oneOf('cancel', 'SIGTERM', 'SIGKILL'), why: text }),
-  v.object({ type: v.oneOf('givenUp'), why: text }),
+  v.object({ type: v.oneOf('givenUp'), why: text, whyCode }),
   v.object({ type: v.oneOf('exited'), how: text, code: v.nullable(v.number), planned: v.lenient(text) }),
 ])
 
@@ -150,6 +152,7 @@ const ownerFrame = v.variant('type', [
     why: text,
     isNormal: v.map(v.unchecked(), (value) => value === true),
     cause: v.map(v.unchecked(), readCause),
+    whyCode,
   }),
   v.tuple({ type: v.oneOf(BEAT_BACK), beat: count }),
   v.tuple({ type: v.oneOf(PASS), message: request }),

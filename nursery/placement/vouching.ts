@@ -58,7 +58,7 @@ export async function disown(runtime: ActorRuntime, placement: string, host: str
   const root = runtime.root === runtime.self.id ? undefined : runtime.discovery.state.registry.get(runtime.root)
   if (root === undefined) return Infinity
   const portal = runtime.rpc.portal(targetOf(root))
-  // A root of an older release lacks the function.
+  // A root that cannot answer this cannot vouch either.
   const ms = await new CancelScope().run(() => ask(portal, DISOWN, placement, host)).catch(() => null)
   return typeof ms === 'number' ? ms : Infinity
 }

@@ -2,7 +2,7 @@ import {
   ActorDied,
   type ActorRef,
   BootFailed,
-  Cancelled,
+  type Cancelled,
   describeDeath,
   describeError,
   GreenroomError,
@@ -24,7 +24,7 @@ import type { StartMethod } from '../events/start-method.ts'
 import { ShutdownEscalation } from './shutdown-escalation.ts'
 import { LatestWins } from './latest-wins.ts'
 import { withBootTimeout } from './boot-timeout.ts'
-import { isDrained, isEndedBySigterm } from './planned-stop.ts'
+import { hasWhyCode, toCancelled } from '../../node/errors/why-code.ts'
 import { type StepName, whyCancelled } from '../events/report.ts'
 import { hasStopSignal, SAME_SIGNAL_MS } from './stop-signal.ts'
 import { compilerAdvice } from './typescript-imports.ts'
@@ -160,7 +160,7 @@ export class ActorProcess implements Describable, Observable {
     this.carrier = start({
       onMessage: (message) => this.#onMessage(message),
       onError: (cause) => this.#failBoot(whyNotStarted(this.carrier.noun, cause), { cause }),
-      onExit: (how, code) => this.#onExit(how, code),
+      onExit: (how, code, signal) => this.#onExit(how, code, signal),
       onStep,
       onPreparing: (done) => void this.#holdBootTimer(done, bootTimeoutMs),
       onPlanned: (why) => this.#plan(why),
@@ -358,10 +358,10 @@ export class ActorProcess implements Describable, Observable {
       case 'cancelled':
         log.debug(`${this.name} ends: cancelled by ${message.by}: ${message.why}`)
         if (!this.#isCancelled) {
-          const reason = new Cancelled(message.by, message.why)
+          const reason = toCancelled(message)
           this.history?.askedToEnd(reason)
           this.#events.onAskedToEnd(reason)
-          if (isDrained(message.why)) this.#plan(`it was asked to end by ${whyCancelled(reason)}`)
+          if (hasWhyCode(message, 'drained')) this.#plan(`it was asked to end by ${whyCancelled(reason)}`)
         }
         this.#isCancelled = true
         this.#shutdown.startGracePeriod()
@@ -423,14 +423,14 @@ export class ActorProcess implements Describable, Observable {
     this.#ready.reject(error)
   }
 
-  #onExit(how: string, code: number | null): void {
+  #onExit(how: string, code: number | null, signal?: NodeJS.Signals | null): void {
     if (this.#peerId !== undefined) this.#events.onGone(this.#peerId)
     this.#shutdown.stop()
     this.#signalTimer?.stop()
     for (const { reject } of this.#requests.values()) reject(new GreenroomError('ACTOR_DIED', 'it has ended'))
     this.#requests.clear()
     // A child that has drained dies of the signal. Any other end is a crash during the drain.
-    if (this.#drainsForSignal && (code === 143 || isEndedBySigterm(how))) this.#plan('it was drained after SIGTERM')
+    if (this.#drainsForSignal && (code === 143 || signal === 'SIGTERM')) this.#plan('it was drained after SIGTERM')
     const [death, planned] = [this.#death, this.#planned]
     if (planned !== undefined) this.history?.ended('cancelled', this.#isCancelled ? undefined : planned)
     else if (death !== undefined) this.history?.ended('failed', describeDeath(death, this.name))

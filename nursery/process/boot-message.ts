@@ -1,4 +1,5 @@
 import type { ProfileName } from '../../discovery/records/profile.ts'
+import { type SentCancel } from '../../node/errors/why-code.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
 import type { StackPolicy } from '../../rpc/wire/tree-auth.ts'
 import type { Observed, RecallBounds, ObserveFilter } from '../events/observed.ts'
@@ -94,7 +95,7 @@ export type ParentMessage =
   | EnvironmentMessage
   | AccessMessage
   /** `cause` is the id of the parent's history entry for this cancel. */
-  | { readonly type: 'cancel'; readonly by: string; readonly why: string; readonly cause?: string | undefined }
+  | ({ readonly type: 'cancel'; readonly cause?: string | undefined } & SentCancel)
   /** Answers `signalled` if the parent is not stopping: the child cleans up, then exits by the signal. */
   | { readonly type: 'obeySignal' }
   /** The grace period is over: the child stops deferring SIGTERM. */
@@ -107,8 +108,8 @@ export type ParentMessage =
 export type ParentRequest =
   | { readonly type: 'describe'; readonly request: number; readonly bounds: TreeBounds }
   /**
-   * Sets which future items the child forwards. `fromStart` adds those that a new child has kept so far; an older build
-   * ignores it. `recall` asks for past items.
+   * Sets which future items the child forwards. `fromStart` adds those that a new child has kept so far. `recall`
+   * asks for past items.
    */
   | { readonly type: 'observe'; readonly wish: ObserveFilter; readonly fromStart?: boolean }
   | { readonly type: 'recall'; readonly request: number; readonly bounds: RecallBounds }
@@ -157,7 +158,7 @@ export type ChildMessage =
   /** The child is exiting because of an uncaught error. */
   | { readonly type: 'crashed'; readonly failure: EncodedFailure }
   /** The child is exiting on request. */
-  | { readonly type: 'cancelled'; readonly by: string; readonly why: string }
+  | ({ readonly type: 'cancelled' } & SentCancel)
 
 /** The settings that every actor passes on to its children, apart from those of features. */
 export interface TreeSettings {

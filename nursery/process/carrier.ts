@@ -10,7 +10,7 @@ export interface CarrierEvents {
   /** The carrier failed before it ran any of our code. */
   onError(error: Error): void
   /** Called once, when the exit is confirmed. @param how such as `its process was killed by SIGKILL` */
-  onExit(how: string, code: number | null): void
+  onExit(how: string, code: number | null, signal?: NodeJS.Signals | null): void
   /** A hosting root took a shutdown step. */
   onStep?(step: StepName, why: string): void
   /** The end that is reported next was planned. */

@@ -33,10 +33,10 @@ export class Carriers {
         }
         events.onMessage(message)
       },
-      onExit: (how, code) => {
+      onExit: (how, code, signal) => {
         this.#started.delete(carrier)
         this.#byPeer.delete(peer)
-        events.onExit(how, code)
+        events.onExit(how, code, signal)
       },
     })
     this.#started.add(carrier)

@@ -14,7 +14,6 @@ import { environment } from './environment.ts'
 import { spawnDirectory, workingDirectory } from './working-directory.ts'
 import { socketSender } from './socket-sender.ts'
 import { checkSpareFiles } from './spare-files.ts'
-import { killedBy } from './planned-stop.ts'
 
 export interface CarrierOptions {
   readonly name: string
@@ -84,8 +83,9 @@ function carrierOf(
   const debugPipe = (child.stdio.at(-1) as Socket).on('error', () => {})
   child.once('exit', (code, signal) => {
     for (const stream of child.stdio) if (stream !== child.stdout && stream !== child.stderr) stream?.destroy()
-    const how = signal === null ? `exited with code ${code}${hasStarted ? '' : startupAdvice()}` : killedBy(signal)
-    const reportExit = (): void => events.onExit(overLimit(limits, signal, code) ?? `its process ${how}`, code)
+    const how =
+      signal === null ? `exited with code ${code}${hasStarted ? '' : startupAdvice()}` : `was killed by ${signal}`
+    const reportExit = (): void => events.onExit(overLimit(limits, signal, code) ?? `its process ${how}`, code, signal)
     if (passed === undefined) return reportExit()
     for (const stream of [child.stdout, child.stderr]) closeWhenIdle(stream as Socket)
     void passed.then(reportExit)

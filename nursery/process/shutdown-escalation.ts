@@ -1,4 +1,5 @@
 import type { Cancelled } from '../../node/errors/errors.ts'
+import { toSentCancel } from '../../node/errors/why-code.ts'
 import { warnOfSlowness } from '../../node/actor/log.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'
 import type { Carrier, Shutdown } from './carrier.ts'
@@ -34,7 +35,7 @@ export class ShutdownEscalation implements Shutdown {
       return
     }
     this.#onStep('cancel', whyCancelled(reason))
-    this.#carrier.send({ type: 'cancel', by: reason.by, why: reason.why, cause })
+    this.#carrier.send({ type: 'cancel', ...toSentCancel(reason), cause })
     this.startGracePeriod()
   }
 

@@ -36,7 +36,7 @@ export const WITNESS = defineBuiltin({
 
 /**
  * From the parent or owner only: drains without refusing calls or stopping. With `isLast` it goes on to refuse calls and
- * finish the last ones, but keeps serving its own tree unless its hosting root asks. Version 0.2.0 ignores `isLast`.
+ * finish the last ones, but keeps serving its own tree unless its hosting root asks.
  */
 export const DRAIN_TREE = defineBuiltin({
   name: 'drainTree',
@@ -69,7 +69,7 @@ export const MEMBER_DRAINING = defineBuiltin({
   args: [['isLast?', isTrue]],
 })
 
-/** Whether this root has called `runOnArbiter`. Releases up to 0.6.0 lack it. */
+/** Whether this root has called `runOnArbiter`. */
 export const RUNS_ON_ARBITER = defineBuiltin({
   name: 'runsOnArbiter',
   needs: 'membership',

@@ -1,5 +1,5 @@
 import type { Cancelled } from '../../node/errors/errors.ts'
-import { isOrphaned } from '../process/orphaned.ts'
+import { hasWhyCode } from '../../node/errors/why-code.ts'
 
 const crashes = new WeakSet<Cancelled>()
 
@@ -11,5 +11,5 @@ export function asCrash(reason: Cancelled): Cancelled {
 
 /** Whether an actor stops although nobody has asked it to: it has crashed, or an ancestor has. */
 export function isCrash(reason: Cancelled): boolean {
-  return crashes.has(reason) || isOrphaned(reason)
+  return crashes.has(reason) || hasWhyCode(reason, 'orphaned')
 }

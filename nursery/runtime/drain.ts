@@ -1,6 +1,6 @@
 import { warnOfSlowness } from '../../node/actor/log.ts'
 import { pollUntil } from '../../node/async/poll-until.ts'
-import { type Cancelled, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
+import { type Cancelled } from '../../node/errors/errors.ts'
 import type { Network } from '../../node/network/network.ts'
 import { heldMs, HoldableTimer, SHUTDOWN } from '../../node/scopes/holds.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
@@ -384,8 +384,8 @@ export async function registerCaller(portal: Portal): Promise<boolean> {
   try {
     return (await ask(portal, USE_SERVICE)) === true
   } catch (error) {
-    // An older build lacks the built-in, and never drains. Without a grant, the call itself names the missing right.
-    if ((error instanceof RemoteActorError && error.cause instanceof NotExposed) || isNotGranted(error)) return true
+    // Without a grant, the call itself names the missing right.
+    if (isNotGranted(error)) return true
     throw error
   }
 }

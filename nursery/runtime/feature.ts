@@ -26,7 +26,7 @@ import type { ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
  *
  * `Options` are what users give to `run` and `joinMesh`. `Settings` are what one actor has: a root's come from its
  * options, and a child's from its parent. They are fields of the boot message, so their names are unique among all
- * features and do not change. Each is optional, because the parent may run an older build.
+ * features and do not change. Each is optional, because a parent may run the release before a feature's first.
  */
 export interface Feature<
   Options extends object = object,

@@ -2,8 +2,7 @@ import { defineBuiltin, returns, unchecked } from '../../rpc/functions/define-bu
 
 /**
  * From the owner or else the parent, once, to an actor that booted with `hasSetup` and without groups. Runs the function,
- * joins the groups, and starts the calls that have waited. Returns the actor's groups. An older actor answers
- * `NOT_EXPOSED`, and its owner stops it.
+ * joins the groups, and starts the calls that have waited. Returns the actor's groups.
  */
 export const SET_UP = defineBuiltin({
   name: 'setUp',

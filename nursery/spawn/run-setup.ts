@@ -5,7 +5,6 @@ import {
   DeadlineExceeded,
   describeDeath,
   describeError,
-  NotExposed,
   RemoteActorError,
 } from '../../node/errors/errors.ts'
 import { asCause, because } from '../../node/history/causes.ts'
@@ -78,7 +77,5 @@ export function setupFailure(name: string, { functionId, timeoutMs }: Setup, err
   if (error instanceof ActorDied) return fail(`${describeDeath(error, name)} during ${its}`, error.cause ?? error)
   // An error that came from a further actor stays wrapped.
   const cause = error instanceof RemoteActorError && error.path.length === 1 ? error.cause : error
-  if (cause instanceof NotExposed && cause.functionName === SET_UP.id)
-    return fail("its hosting root runs a build without the option 'setup': upgrade greenroom there", cause)
   return fail(`${its} ${cause instanceof Cancelled ? 'was stopped' : 'failed'}: ${describeError(cause)}`, cause)
 }

@@ -10,7 +10,7 @@ import type { DrainParticipant } from '../runtime/drain-participant.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
 import { goneAfterMs, placementTimes } from '../placement/placement-times.ts'
 import { type ChildRecorder, whyCancelled } from '../events/report.ts'
-import { isDrained } from '../process/planned-stop.ts'
+import { hasWhyCode } from '../../node/errors/why-code.ts'
 import type { RestartPolicy } from './restart-policy.ts'
 import { throwIfStopped, spawnActor, untilReady } from '../spawn/spawn.ts'
 import type { ChildExit, Supervised } from './supervisor.ts'
@@ -172,7 +172,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
     if (exit.planned !== undefined) return toExit(exit)
     // The set-up's reply can overtake the process's own report.
     const cause = error instanceof BootFailed ? error.cause : undefined
-    if (!(cause instanceof Cancelled && isDrained(cause.why))) return undefined
+    if (!(cause instanceof Cancelled && hasWhyCode(cause, 'drained'))) return undefined
     return { kind: 'shutdown', planned: `it was asked to end by ${whyCancelled(cause)}` }
   }
 

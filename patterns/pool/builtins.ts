@@ -15,8 +15,7 @@ export const OPEN_JOURNAL = defineBuiltin({ name: 'openJournal', needs: 'own tre
 /**
  * Parent only. Runs a pool's tasks in order. Each is `[function, args]`, where `args` is a list or its encoding. Appends
  * each result to the journal, then ends if the stop byte is set. Returns `[]`, or `[result]` if that did not fit. The
- * first error ends the batch, and is marked as a refusal if its task did not start. Version 0.2.0 returns
- * `"draining"` for such a task.
+ * first error ends the batch, and is marked as a refusal if its task did not start.
  */
 export const BATCH = defineBuiltin({
   name: 'batch',
@@ -53,12 +52,12 @@ export const QUEUE_TASK = defineBuiltin({
   isUnlimited: true,
 })
 
-/** Owner only. Ends every `queueTask` that still waits. A pool also calls it once to learn whether a worker has both. */
+/** Owner only. Ends every `queueTask` that still waits. */
 export const RECALL_TASKS = defineBuiltin({ name: 'recallTasks', needs: 'own tree', args: [], isUnlimited: true })
 
 /**
  * A pool with `maxTasks` calls it before a worker's first task, which makes the worker list the calls of its tasks. A
- * later call returns when those have ended. Releases up to 0.7.0 lack it.
+ * later call returns when those have ended.
  */
 export const AWAIT_LEFT_CALLS = defineBuiltin({
   name: 'awaitLeftCalls',

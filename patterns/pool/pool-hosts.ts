@@ -169,7 +169,7 @@ export class PoolHosts {
       async () => await readVitals(this.#runtime.rpc.portal(targetOf(record)), { brief: true }),
     )
     const vitals = await untilCancelled(this.#scope, asking).catch(() => undefined)
-    // A hosting root of the first release does not report its cores.
+    // A hosting root that does not answer is taken to be like this machine.
     host.weight = Math.max(1, vitals?.cores ?? availableParallelism())
     host.isAsked = false
     this.#onChange()

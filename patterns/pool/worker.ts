@@ -161,7 +161,7 @@ export class Worker {
     this.scope.cancel('its pool no longer needs it')
   }
 
-  /** An older worker refuses this, and a death is reported elsewhere. */
+  /** It fails only if the worker has died, which is reported elsewhere. */
   async #awaitLeftCalls(): Promise<void> {
     await this.scope.run(() => ask(this.portal, AWAIT_LEFT_CALLS)).catch(() => {})
   }
@@ -205,11 +205,12 @@ export class Worker {
     const [isRegistered, functions] = await Promise.all([
       registerCaller(portal),
       portal.describe(),
-      hostId !== undefined && concurrency <= MAX_AHEAD_CONCURRENCY && this.#openPipeline(),
       maxTasks < Infinity && this.#awaitLeftCalls(),
     ])
     if (!isRegistered && !this.#runtime.drain.hasBegun) this.isDraining = true
     this.functions = new Set(functions.map(({ id }) => id))
+    if (hostId !== undefined && concurrency <= MAX_AHEAD_CONCURRENCY)
+      this.pipeline = new Pipeline(concurrency, () => this.#recallTasks())
     if (hostId === undefined && concurrency === 1 && this.#runtime.options.sharesProcess !== true)
       await this.#openJournal()
     if (this.state !== 'starting') return
@@ -219,15 +220,9 @@ export class Worker {
     this.#events.onReady()
   }
 
-  async #openPipeline(): Promise<void> {
-    const recall = (): Promise<void> => this.scope.run(() => ask(this.portal, RECALL_TASKS))
-    try {
-      await recall()
-      // If a later recall fails, so do the calls of its tasks.
-      this.pipeline = new Pipeline(this.#settings.concurrency, () => void recall().catch(() => {}))
-    } catch (error) {
-      areaLog('nursery').debug(`a worker of ${this.#settings.name} takes no tasks ahead: ${describeError(error)}`)
-    }
+  #recallTasks(): void {
+    // If a recall fails, so do the calls of its tasks.
+    this.scope.run(() => ask(this.portal, RECALL_TASKS)).catch(() => {})
   }
 
   async #openJournal(): Promise<void> {

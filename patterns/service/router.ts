@@ -17,7 +17,7 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { CallScope } from '../../rpc/caller/call-scope.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { isNotGranted } from '../../rpc/access/decide.ts'
-import { confirmRefusal, refusesFunction, wasRefused } from '../../rpc/caller/refusals.ts'
+import { refusesFunction, wasRefused } from '../../rpc/caller/refusals.ts'
 import { MAX_CALL_ATTEMPTS } from '../../rpc/caller/retry.ts'
 import type { ServiceStats } from '../../telemetry/pattern-stats.ts'
 import { choose, serving } from './balancer.ts'
@@ -82,9 +82,7 @@ export class Router {
   }
 
   /** Ends an attempt that has failed. */
-  async fail(member: Member, functionId: string, error: unknown): Promise<void> {
-    const confirming = confirmRefusal(error, functionId, member.portal)
-    if (confirming !== undefined) await confirming
+  fail(member: Member, functionId: string, error: unknown): void {
     member.running -= 1
     if (refusesFunction(error)) member.refused(functionId)
     else this.#blame(member, error)
@@ -109,7 +107,7 @@ export class Router {
           const outcome = call.attempt(member.portal)
           return this.#succeed(member, await (call.isStream ? outcome : member.time(outcome)))
         } catch (error) {
-          await scope.run(async () => await this.fail(member, functionId, scope.explain(error)))
+          this.fail(member, functionId, scope.explain(error))
           if (!call.isRepeatable) throw error
           failures.set(member, error)
           if (wasRefused(error)) continue

@@ -145,7 +145,7 @@ export class Service {
       const portal = hasLimits(options) ? member.portal[WITH_OPTIONS](options) : member.portal
       const deadline = timeoutMs === undefined ? undefined : now() + timeoutMs
       return router.follow(member, portal[CALL_BY_ID](functionId, args), async (error) => {
-        await router.fail(member, functionId, error)
+        router.fail(member, functionId, error)
         if (!wasRefused(error)) throw router.count(error)
         const rest = deadline === undefined ? this : this.with({ timeoutMs: Math.max(0, Math.ceil(deadline - now())) })
         return await rest.#callInSteps(functionId, args, new Map([[member, error]]))

@@ -12,7 +12,7 @@ const MAX_PEER_ID_CHARS = 128
 /**
  * A root publishes each `[topic, batch]` for a descendant or the command; see [Topics](#topics). Returns when there is
  * room for more; with `flush`, when other roots have confirmed that caller's messages. A flush fails with
- * `NOT_DELIVERED` if a subscriber's root has no route. Since 0.7.0 it otherwise returns the numbers of silent roots, as
+ * `NOT_DELIVERED` if a subscriber's root has no route. Otherwise it returns the numbers of silent roots, as
  * `{ unconfirmed, unasked }`: those that subscribe, and those that could not be asked whether they do.
  *
  * @needs `publish` of each topic, or membership for none

@@ -11,7 +11,6 @@ import { PUBLISH, TOPIC_INTEREST } from './builtins.ts'
 
 /** Publishes and subscribes through the tree's root. It skips the actors in between, which may be busy. */
 export class ChildRouter implements Router {
-  readonly ready: Promise<void>
   readonly unconfirmed = 0
   readonly #root: Peer
   readonly inbound: Inbound
@@ -34,8 +33,6 @@ export class ChildRouter implements Router {
     const announcer: Announcer = new Announcer(this.#root, this.inbound, (interests) =>
       this.#root.ask(TOPIC_INTEREST, 'child', interests),
     )
-    // The root answers once it is ready. If it fails, so does the next call.
-    this.ready = this.publish([]).catch(() => {})
   }
 
   async publish(publications: readonly Publication[]): Promise<void> {

@@ -23,9 +23,6 @@ const TOPIC_EXIT_MS = 10_000
 
 /** An actor's endpoint, whose code is imported at the first use of a topic. */
 interface LazyEndpoint<E = Endpoint> {
-  /** Resolves when the endpoint can serve other actors. */
-  readonly created: Promise<E>
-  /** Resolves when the endpoint can publish. */
   readonly ready: Promise<E>
   /** Set just before the callbacks of `ready` run, so no message overtakes those that wait there. */
   endpoint?: E
@@ -35,7 +32,7 @@ const endpoints = new RuntimeState<LazyEndpoint>()
 const guestEndpoints = new RuntimeState<LazyEndpoint<OwnEndpoint>>()
 
 /** The part of an endpoint that an actor uses for its own messages. */
-type OwnEndpoint = Pick<Endpoint, 'publish' | 'flush' | 'flushAtExit' | 'subscribe'> & Partial<Pick<Endpoint, 'router'>>
+type OwnEndpoint = Pick<Endpoint, 'publish' | 'flush' | 'flushAtExit' | 'subscribe'>
 
 export function loadOwnEndpoint(runtime: ActorRuntime): LazyEndpoint<OwnEndpoint> {
   if (gatewayLinkOf(runtime) === undefined) return loadEndpoint(runtime)
@@ -74,12 +71,8 @@ function start<E extends OwnEndpoint>(
   // Sending goes on during the actor's clean-up.
   const scope = CancelScope.beside(runtime.scope)
   const unlink = runtime.discovery.life.onCancel((reason) => scope.cancel(reason))
-  const created = scope.run(create, runtime, scope)
-  const ready = created.then(async (endpoint) => {
-    await endpoint.router?.ready
-    return endpoint
-  })
-  const lazy: LazyEndpoint<E> = { created, ready }
+  const ready = scope.run(create, runtime, scope)
+  const lazy: LazyEndpoint<E> = { ready }
   ready
     .then((endpoint) => {
       lazy.endpoint = endpoint
@@ -87,7 +80,7 @@ function start<E extends OwnEndpoint>(
     .catch(() => {})
   started.set(runtime, lazy)
   // Loading needs a free file descriptor, so the next use tries again.
-  created.catch(() => {
+  ready.catch(() => {
     started.delete(runtime)
     runtime.drain.participants.delete(participant)
     unregister?.()
@@ -109,26 +102,26 @@ export const topicBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
     }
   }),
   serve(TOPIC_MISSING_ROUTES, async (runtime, _peer, name) => {
-    const endpoint = await endpoints.of(runtime)?.created
+    const endpoint = await endpoints.of(runtime)?.ready
     return endpoint?.router.explainMissingPublishers?.(readTopicName(name)) ?? []
   }),
   serve(TOPIC_INTEREST, async (runtime, peer, role, interests) => {
     // A root whose tree uses no topic loads nothing. It greets the publishers of its topics when that changes.
     if (role !== 'child' && endpoints.of(runtime) === undefined) return null
-    return await (await loadEndpoint(runtime).created).router.onInterest(peer, role, interests)
+    return await (await loadEndpoint(runtime).ready).router.onInterest(peer, role, interests)
   }),
   serve(TOPIC_PUBLISHER, async (runtime, peer, publisher, record, route) => {
     const subscribes = async (): Promise<boolean> => {
-      const endpoint = await endpoints.of(runtime)?.created
+      const endpoint = await endpoints.of(runtime)?.ready
       return (await endpoint?.router.onPublisher?.(publisher)) === true
     }
     return await answerPublisher(runtime, peer, { publisher, record, route }, subscribes)
   }),
   serve(TOPIC_DELIVER, async (runtime, peer, deliveries) => {
-    return await (await loadEndpoint(runtime).created).router.onDeliver(peer, deliveries)
+    return await (await loadEndpoint(runtime).ready).router.onDeliver(peer, deliveries)
   }),
   serve(TOPIC_REFUSED, async (runtime, peer, right, message) => {
-    const endpoint = await endpoints.of(runtime)?.created
+    const endpoint = await endpoints.of(runtime)?.ready
     endpoint?.router.onRefused(peer, right, message)
   }),
 ]

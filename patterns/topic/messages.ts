@@ -34,7 +34,7 @@ export type Delivery = readonly [
   end: number,
   batches: readonly NumberedBatch[],
   startKind: StartKind,
-  /** Whether messages were lost that nobody could count. Version 0.2.0 neither sends nor reads it. */
+  /** Whether messages were lost that nobody could count. */
   hasUncountedLoss?: boolean,
 ]
 

@@ -1,6 +1,5 @@
 import { ExponentialBackoff } from '../../node/async/backoff.ts'
 import { pause } from '../../node/async/wait-at-most.ts'
-import { NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { type ArgumentsOf, type ResultOf, type ValueBuiltin } from '../../rpc/functions/define-builtin.ts'
@@ -76,9 +75,4 @@ export class Peer {
     this.#scope.cancel('the peer is gone')
     this.#scope.close()
   }
-}
-
-/** Whether a call failed because the actor runs a version without topics. */
-export function lacksTopics(error: unknown): boolean {
-  return (error instanceof RemoteActorError ? error.cause : error) instanceof NotExposed
 }

@@ -3,7 +3,7 @@ import { InvalidArgument, type NotGranted } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { requesterOf } from '../../nursery/runtime/requester.ts'
-import { lacksTopics, Peer } from './peer.ts'
+import { Peer } from './peer.ts'
 import { TOPIC_REFUSED } from './builtins.ts'
 
 /** Refused rights that are reported to one peer, and logged for one peer. @limit Protocol */
@@ -31,9 +31,9 @@ export class Refusals {
     const peer = new Peer(this.#runtime, this.#scope, peerId)
     void peer
       .ask(TOPIC_REFUSED, right, message)
-      .catch((error: unknown) => {
+      .catch(() => {
         // The next refusal tries again.
-        if (!lacksTopics(error)) this.#sent.get(peerId)?.delete(right)
+        this.#sent.get(peerId)?.delete(right)
       })
       .finally(() => peer.close())
   }

@@ -10,7 +10,7 @@ import { Announcer } from './announcer.ts'
 import { IdleKeys } from './idle-keys.ts'
 import type { Inbound } from './inbound.ts'
 import { type Interest, readInterests } from './messages.ts'
-import { lacksTopics, type Peer } from './peer.ts'
+import type { Peer } from './peer.ts'
 import { TOPIC_INTEREST } from './builtins.ts'
 import { hashesOf, listsTopic, mayPublish } from './topic-hashes.ts'
 
@@ -48,8 +48,8 @@ interface Root {
 }
 
 /**
- * The roots with which this one exchanges interests: the publishers of the topics that it wants, the subscribers of
- * those that it publishes, and every root of a release without adverts.
+ * The roots with which this one exchanges interests: the publishers of the topics that it wants, and the subscribers
+ * of those that it publishes.
  *
  * Each is told only of the topics that it publishes, so that a subscription dials no other root.
  */
@@ -77,10 +77,10 @@ export class RootDirectory {
   }
 
   /** Greets a root that has appeared, if there may be something to exchange. */
-  meet({ peerId, adverts }: ActorRecord): void {
+  meet({ peerId }: ActorRecord): void {
     if (peerId === this.#discovery.self.id) return
     if (this.interestsFor(peerId).length > 0) void this.#confirmed([this.#open(peerId)])
-    else if (adverts === undefined || this.#forgotten.has(peerId)) this.#open(peerId)
+    else if (this.#forgotten.has(peerId)) this.#open(peerId)
   }
 
   /** Tells a root of the wanted topics that it has begun to publish. */
@@ -164,16 +164,11 @@ export class RootDirectory {
     if (this.#awaits !== undefined) this.#updateAwaits()
   }
 
-  /** Waits for the roots to confirm the changes so far. */
-  async confirmed(): Promise<void> {
-    await this.#confirmed([...this.#roots.values()])
-  }
-
-  /** A root without adverts that is not listed here uses no topic. It greets all others when that changes. */
+  /** Includes the roots that have greeted this one, and whose record has not arrived yet. */
   publishersOf(topic: string): string[] {
     const { registry } = this.#discovery.state
     const known = this.#roots.keys().filter((peerId) => mayPublish(registry.get(peerId), topic))
-    const advertised = registry.roots().filter((root) => root.adverts !== undefined && mayPublish(root, topic))
+    const advertised = registry.roots().filter((root) => mayPublish(root, topic))
     const all = new Set([...known, ...advertised.map(({ peerId }) => peerId)])
     all.delete(this.#discovery.self.id)
     return [...all]
@@ -264,7 +259,6 @@ export class RootDirectory {
   async #call(root: Root, role: 'greeting' | 'root', interests: readonly Interest[]): Promise<boolean> {
     const { peer } = root.announcer
     const reply = await peer.ask(TOPIC_INTEREST, role, interests).catch((error: unknown) => {
-      if (lacksTopics(error)) return null
       if (!peer.isMember || isStopping(error)) peer.close()
       // The route may have gone meanwhile.
       else if (root.isLate === true) void this.#advertiseWait(root)

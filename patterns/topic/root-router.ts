@@ -42,7 +42,6 @@ const TOPIC_ROOT_STALL_MS = 3_000
 
 /** Routes the topics of a whole tree: to and from other roots, and down to the descendants that subscribe. */
 export class RootRouter implements Router {
-  readonly ready: Promise<void>
   readonly inbound: Inbound
   readonly #refusals: Refusals
   readonly #directory: RootDirectory
@@ -127,7 +126,6 @@ export class RootRouter implements Router {
       onUnsubscribe: (topic) => this.inbound.release(topic),
     })
     this.#followMembers(runtime, scope)
-    this.ready = this.#directory.confirmed()
   }
 
   get unconfirmed(): number {

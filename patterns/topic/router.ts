@@ -3,8 +3,6 @@ import type { FlushReport, Interest, Publication, Receipt } from './messages.ts'
 
 /** Connects an actor's topics to the mesh. A child's router talks only to its root. */
 export interface Router {
-  /** Resolves when the subscribers in roots of earlier releases are known. Never rejects. */
-  readonly ready: Promise<void>
   /** The topics that this actor wants. */
   readonly inbound: Inbound
   /** The most messages that another root has yet to confirm. */

@@ -10,7 +10,6 @@ import { ask } from '../../rpc/functions/define-builtin.ts'
 import { neighbourRoots } from './answer-publisher.ts'
 import { MAX_TOPIC_ROUTE, TOPIC_PUBLISHER } from './builtins.ts'
 import { type PublisherAnswer, readPublisherAnswer } from './messages.ts'
-import { lacksTopics } from './peer.ts'
 import { TOPIC_ANNOUNCE_MS } from './root-directory.ts'
 
 /** Roots that one search asks at a time. @limit Internal */
@@ -63,8 +62,7 @@ export class SubscriberSearch {
     if (record === undefined) this.#unregistered += 1
     if (record === undefined && this.#unregistered > MAX_UNREGISTERED_ROOTS) return false
     this.#seen.add(peerId)
-    // A root of a release without adverts has sent all its interests already.
-    return record === undefined || record.adverts !== undefined
+    return true
   }
 
   async #visit(peerId: string, via: readonly string[]): Promise<void> {
@@ -73,7 +71,7 @@ export class SubscriberSearch {
       const [subscribes, neighbours] = await this.#call(route)
       await Promise.all([this.#visitAll(neighbours, route), subscribes && this.#fetchInterests(peerId)])
     } catch (error) {
-      if (lacksTopics(error) || currentScope().cancelled) return
+      if (currentScope().cancelled) return
       // After a timeout the mesh may be overloaded, which more dials would make worse. Gossip still brings the record.
       if (via.length > 0 && !(error instanceof DeadlineExceeded)) await this.#visit(peerId, [])
       else if (!isStopping(error)) this.#failures.set(peerId, error)

@@ -14,7 +14,7 @@ export function hashesOf(topics: ReadonlySet<string>): Uint8Array | true {
   return hashes
 }
 
-/** Whether a root may publish a topic. One that is unknown, or of a release without adverts, may publish any. */
+/** Whether a root may publish a topic. One that is unknown may publish any. */
 export function mayPublish(root: ActorRecord | undefined, topic: string): boolean {
   return listsTopic(root?.adverts?.publishes ?? true, topic)
 }

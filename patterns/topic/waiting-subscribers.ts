@@ -10,7 +10,7 @@ export class WaitingSubscribers {
   readonly #discovery: Discovery
   /** The roots whose records have `awaits`. */
   readonly #advertised = new Set<string>()
-  /** The roots that have told a search of a subscription. Their `awaits` is on its way, or their release has none. */
+  /** The roots that have told a search of a subscription. Their `awaits` may be on its way. */
   readonly #found = new Set<string>()
   /** The topics of each publisher in this tree. `true` stands for any topic. */
   readonly #topics = new Map<string, Set<string> | true>()

@@ -1,4 +1,4 @@
-// Suffixes of function ids. No exposed function has a second '#', so older builds answer NotExposed.
+// Suffixes of function ids. No exposed function has a second '#'.
 
 /** Ends the id of a call that lends portals. Its last argument lists them. */
 export const LENDS_PORTALS = '#portals'

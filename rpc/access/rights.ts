@@ -7,7 +7,7 @@ import { BUILTIN_NAMESPACE, MAX_FUNCTION_ID } from '../functions/exposed.ts'
 export const MAX_RIGHTS = 256
 
 const ORDINARY_VERBS = ['see', 'logs', 'level', 'end', 'spawn', 'debug', 'chaos'] as const
-/** Each is as good as a login on the machine, so no role includes them. Older releases refuse a grant that has one. */
+/** Each is as good as a login on the machine, so no role includes them. */
 const LOGIN_VERBS = ['code', 'deploy'] as const
 const PLAIN_VERBS = [...ORDINARY_VERBS, ...LOGIN_VERBS] as const
 const TARGET_VERBS = ['call', 'publish', 'subscribe'] as const

@@ -6,7 +6,7 @@ import { isBuiltin } from '../functions/define-builtin.ts'
 
 /** The `length` of a user's name. @limit Pages */
 const MAX_USER_NAME = 256
-/** A third part of a function id. Older builds therefore answer NotExposed, and every gateway refuses it from a guest. */
+/** A third part of a function id. Every gateway refuses it from a guest. */
 const USER_PART = '#user='
 
 /** Spares the calls of other programs a look-up. */

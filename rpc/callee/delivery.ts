@@ -11,7 +11,7 @@ const POLL_MS = 5
  * Waits until a caller has received every reply and item that was sent to it so far, or its connection has closed.
  * A cancel point.
  *
- * The multiplexer sends frames in order, so the answer to its ping confirms all earlier ones. Every release answers it.
+ * The multiplexer sends frames in order, so the answer to its ping confirms all earlier ones.
  */
 export async function untilDelivered(connection: Connection): Promise<void> {
   const pollWhileOpen = async (isDone: () => boolean): Promise<void> =>

@@ -21,25 +21,6 @@ export function refusesFunction(error: unknown): boolean {
   return error.cause instanceof NotExposed || error.cause instanceof NotGranted
 }
 
-/**
- * Release 0.1.0 does not mark its refusals. If the error says that the called function is missing, this asks the callee
- * for its functions, and marks the error if that is true. Never rejects, and returns no promise if there is nothing to ask.
- */
-export function confirmRefusal(
-  error: unknown,
-  functionId: string,
-  callee: { describe(): Promise<readonly { readonly id: string }[]> },
-): Promise<void> | undefined {
-  if (!(error instanceof RemoteActorError) || refusals.has(error) || error.path.length > 1) return undefined
-  if (!(error.cause instanceof NotExposed && error.cause.functionName === functionId)) return undefined
-  return callee.describe().then(
-    (served) => {
-      if (served.every(({ id }) => id !== functionId)) refusals.add(error)
-    },
-    () => {},
-  )
-}
-
 /** Whether a call failed because the actor is shutting down. */
 export function isStopping(error: unknown): boolean {
   return error instanceof RemoteActorError && error.cause instanceof Cancelled

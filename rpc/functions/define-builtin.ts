@@ -125,7 +125,7 @@ export function isBuiltin(functionId: string): boolean {
   return functionId.startsWith(PREFIX)
 }
 
-/** Calls a built-in. It fails with `NOT_EXPOSED` if the actor's release lacks it. */
+/** Calls a built-in. */
 export function ask<B extends ValueBuiltin>(
   portal: { call(functionId: string, ...args: unknown[]): Promise<unknown> },
   builtin: B,

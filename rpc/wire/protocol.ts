@@ -19,7 +19,7 @@ export const FAILURE = 17
 export const LARGE_OUTCOME = 18
 export const KINSHIP_BACK = 20
 export const REFUSAL = 19
-/** Travels as a FAILURE of id 0. Released builds ignore that, but abort a lane for a type that they do not know. */
+/** Travels as a FAILURE of id 0. The last release knows no other form, and aborts a lane for an unknown type. */
 export const STOPPING = 'stopping'
 /** Travels as a CANCEL of id 0, for the same reason. */
 export const EXTEND = 'extend'

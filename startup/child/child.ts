@@ -21,7 +21,7 @@ import { ParentRequests } from './parent-requests.ts'
 import { useChildEntry } from '../../nursery/process/child-entry.ts'
 import { importModules } from './import-module.ts'
 import { startOrphanGuard } from '../../nursery/process/orphan-guard.ts'
-import { isOrphaned, orphanedBy } from '../../nursery/process/orphaned.ts'
+import { hasWhyCode, toCancelled, toSentCancel, whyOf } from '../../node/errors/why-code.ts'
 import type { ActorLimits } from '../../nursery/process/limits.ts'
 import { useLimits } from '../../nursery/process/node-options.ts'
 import { openParentChannel } from './parent-channel.ts'
@@ -63,7 +63,7 @@ const parent = openParentChannel({
     else if (message.type === 'prepare') void prepare(message)
     else if (message.type === 'environment') applyEnvironment(message)
     else if (message.type === 'access') admit(message)
-    else if (message.type === 'cancel') void end(new Cancelled(message.by, message.why), message.cause)
+    else if (message.type === 'cancel') void end(toCancelled(message), message.cause)
     else if (message.type === 'obeySignal') void obeySigterm()
     else if (message.type === 'graceOver') stopDeferringSigterm()
     else void requests?.handle(message)
@@ -148,6 +148,10 @@ async function boot(message: BootMessage): Promise<void> {
   }
 }
 
+function orphanedBy(ancestor: 'the parent' | 'an ancestor'): Cancelled {
+  return toCancelled({ by: ancestor, ...whyOf('orphaned') })
+}
+
 function guardProcess(depth: number, limits: ActorLimits): void {
   if (parent.isThread) return
   useLimits(limits)
@@ -182,8 +186,8 @@ async function end(reason: Cancelled, entry?: string): Promise<void> {
   if (entry !== undefined) runtime?.history?.recordedAs(reason, entry)
   requests?.flush()
   // Callers must see an orphan die like its parent, rather than receive a cancellation.
-  if (isOrphaned(reason)) runtime?.rpc.silence(because(reason, runtime.options.parent?.id))
-  await parent.send({ type: 'cancelled', by: reason.by, why: reason.why })
+  if (hasWhyCode(reason, 'orphaned')) runtime?.rpc.silence(because(reason, runtime.options.parent?.id))
+  await parent.send({ type: 'cancelled', ...toSentCancel(reason) })
   if (runtime !== undefined) await stopWithExitStep(runtime, reason)
   if (!crashed) await parent.exit(0)
 }

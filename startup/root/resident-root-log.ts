@@ -57,7 +57,7 @@ async function ownsStateFolder(paths: MeshPaths): Promise<boolean> {
   return (await rendezvousFolders(paths)).includes(paths.running)
 }
 
-/** Releases up to 0.3.0 always log there. */
+/** A root logs there if it cannot use its state directory. */
 async function runtimeLogs(paths: MeshPaths): Promise<string[]> {
   const folders = await rendezvousFolders(paths)
   return folders.map((folder) => join(folder, LOG_FILE)).filter((file) => existsSync(file))

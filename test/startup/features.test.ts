@@ -34,7 +34,7 @@ test("no inherited setting has the name of another one, or of a boot message's o
 })
 
 // A running program starts its children from whichever release is installed by then.
-test('the boot message has the settings under the names that released builds use', async () => {
+test('the boot message has the settings under the names that the last release uses', async () => {
   await using _root = await joinMesh(ALL_ON)
   const runtime = currentRuntime()
   expect(makeBootMessage(runtime, child, inheritedSettings(runtime))).toMatchObject({

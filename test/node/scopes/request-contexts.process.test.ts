@@ -4,7 +4,7 @@ import { execute } from '../../support/installed.ts'
 
 const SERVER = fileURLToPath(new URL('./fixtures/embedded-server.ts', import.meta.url))
 
-// The second flag selects the AsyncLocalStorage of Node 22, in which enterWith changes a snapshot.
+// The second flag selects an AsyncLocalStorage in which enterWith changes a snapshot.
 test.each(['--async-context-frame', '--no-async-context-frame'])(
   'enterWith in a served function reaches no other call, with %s',
   async (flag) => {

@@ -9,7 +9,7 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { type Program, startProgram } from '../../support/program.ts'
-import { type Release, releasedFixture } from '../../support/released.ts'
+import { lastReleaseFixture } from '../../support/last-release.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
 useRuntimeDir()
@@ -19,24 +19,23 @@ const STRICT = { strategy: 'one-for-one', maxRestarts: 0 } as const
 const HOST = new URL('fixtures/idle-host.ts', import.meta.url)
 const OWNER = new URL('fixtures/restarting-owner.ts', import.meta.url)
 
-/** Starts a host of a release, or of this build. */
-async function startHost(name: string, release?: Release): Promise<Program> {
-  const file = release === undefined ? HOST : await releasedFixture(HOST, release)
-  const host = await startProgram(file, { args: [name], fromModules: release !== undefined })
+async function startHost(name: string, build: 'this build' | 'last release'): Promise<Program> {
+  const file = build === 'this build' ? HOST : await lastReleaseFixture(HOST)
+  const host = await startProgram(file, { args: [name], fromModules: file !== HOST })
   await eventually('the host is known', () => groupMembers('greenroom:hosts').some((one) => one.name === name), 60_000)
   return host
 }
 
-test.for(['0.1.0', '0.2.0'] as const)(
-  'a host of release %s that leaves is a planned stop, and so is SIGTERM to the moved actor',
+test(
+  'a host of the last release that leaves is a planned stop, and so is SIGTERM to the moved actor',
   { timeout: INSTALL_MS },
-  async (release) => {
+  async () => {
     await using _mesh = await joinMesh({ mesh: 'library', profile: 'lan', history: true })
-    const old = await startHost('old', release)
+    const old = await startHost('old', 'last release')
     let fresh: Program | undefined
     await openNursery(async (nursery) => {
       const replica = await nursery.startActor('replica', { on: ['old', 'new'], drainMs: 60_000 })
-      fresh = await startHost('new')
+      fresh = await startHost('new', 'this build')
       old.kill('SIGTERM')
       await eventually('it has moved', () => nursery.report.children[0]!.hostingRoot?.name === 'new', 60_000)
       process.kill((await readVitals(replica)).pid, 'SIGTERM')
@@ -53,12 +52,12 @@ test.for(['0.1.0', '0.2.0'] as const)(
 )
 
 test(
-  'an owner of release 0.2.0 restarts an actor that has drained on this build',
+  'an owner of the last release restarts an actor that has drained on this build',
   { timeout: INSTALL_MS },
   async () => {
     await using _mesh = await joinMesh({ mesh: 'library', profile: 'lan' })
-    const host = await startHost('new')
-    const owner = await startProgram(await releasedFixture(OWNER, '0.2.0'), { fromModules: true })
+    const host = await startHost('new', 'this build')
+    const owner = await startProgram(await lastReleaseFixture(OWNER), { fromModules: true })
     expect(await owner.waitForExit(60_000)).toEqual({ code: 0, signal: null })
     host.kill('SIGTERM')
     await host.waitForExit()

@@ -21,7 +21,7 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { startProgram } from '../../support/program.ts'
-import { oldestAndNewest, releasedBuild, releasesBefore, releasesSince } from '../../support/released.ts'
+import { lastReleaseBuild } from '../../support/last-release.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { echo, type Job, tasks, work } from './fixtures/tasks.ts'
 import { delayWorkers, tasksInWorker } from './support/distance.ts'
@@ -173,26 +173,11 @@ test('a worker has a bounded number of tasks, however many wait', async () => {
   })
 })
 
-test.each(releasesBefore('0.3.0'))(
-  'a worker of %s gets one task at a time',
+test(
+  'a worker of the last release gets tasks ahead, and is replaced after maxTasks',
   { timeout: INSTALL_MS },
-  async (release) => {
-    const env = { RELEASED_LIBRARY: pathToFileURL(join(await releasedBuild(release), 'index.ts')).href }
-    await withHost('../../nursery/spawn/fixtures/released-host.ts', env, () =>
-      openPool({ modules: [hosted], on: 'old', size: 1 }, async (pool) => {
-        delayWorkers(pool, 10)
-        for await (const _ of pool.map(prepare, ALL, { retry: 'idempotent' }))
-          expect(tasksInWorker(pool)).toBeLessThanOrEqual(1)
-      }),
-    )
-  },
-)
-
-test.each(oldestAndNewest(releasesSince('0.3.0')))(
-  'a worker of %s gets tasks ahead, and is replaced after maxTasks',
-  { timeout: INSTALL_MS },
-  async (release) => {
-    const env = { RELEASED_LIBRARY: pathToFileURL(join(await releasedBuild(release), 'index.ts')).href }
+  async () => {
+    const env = { RELEASED_LIBRARY: pathToFileURL(join(await lastReleaseBuild(), 'index.ts')).href }
     await withHost('../../nursery/spawn/fixtures/released-host.ts', env, () =>
       openPool({ modules: [hosted], on: 'old', size: 1, maxTasks: 70 }, async (pool) => {
         const first = pool.workers[0]!.id

@@ -4,10 +4,6 @@ import { joinMesh, openNursery, openPool, service, waitForActor } from '../../..
 import { readVitals } from '../../../observe.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
-import { failureOf } from '../../support/failure-of.ts'
-import { INSTALL_MS } from '../../support/installed.ts'
-import { startProgram } from '../../support/program.ts'
-import { releasedFixture } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { shop, who } from './fixtures/shop.ts'
 import { startReplica } from './support/replicas.ts'
@@ -47,15 +43,4 @@ test('a frozen member does not hold up the first calls of a service', async () =
     await eventually('it gets calls again', async () => (await shops.run(who)) === 'frozen')
     nursery.cancel()
   })
-})
-
-test('an actor of the first release serves as a member, but cannot drain', { timeout: INSTALL_MS }, async () => {
-  const file = await releasedFixture(new URL('fixtures/old-shop.ts', import.meta.url), '0.1.0')
-  await using _mesh = await joinMesh({ mesh: 'market' })
-  const old = await startProgram(file, { fromModules: true })
-  await old.waitForLine('ready', 30_000)
-  expect(await shops.run(who)).toBe('old')
-  expect(await failureOf((await waitForActor('old')).drainActor())).toMatchObject({ code: 'NOT_ENDED' })
-  old.kill('SIGTERM')
-  await old.waitForExit()
 })

@@ -8,11 +8,8 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { fixtureSource } from '../../support/fixture-source.ts'
 import { deadline } from '../../support/headroom.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
-import { startProgram } from '../../support/program.ts'
-import { QUIET } from '../../support/quiet.ts'
-import { releasedBuild } from '../../support/released.ts'
+import { lastReleaseBuild } from '../../support/last-release.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { greenroom, startGreenroom } from '../../cli/support/greenroom.ts'
 import { shareSecret } from '../../hosts/support/member.ts'
 import { makeNetwork, type Network, whyNoNetwork } from '../../hosts/support/network.ts'
 import { listen, news, pid, send, type Tally, tally } from './fixtures/news.ts'
@@ -42,41 +39,9 @@ test('a frozen child delays other subscribers only briefly, and counts exactly w
 })
 
 test(
-  'topics work in a mesh whose oldest root runs the first release',
+  'the last release and this build receive each other, and count their losses',
   async () => {
-    const old = await startProgram(join(await releasedBuild(), 'cli/index.ts'), {
-      args: ['up', '--mesh', 'news', '--profile', 'lan'],
-      fromModules: true,
-    })
-    await expect
-      .poll(async () => (await greenroom('publish', '-m', 'news', 'mixed', 'x')).stderr, {
-        timeout: deadline(60_000),
-        interval: 1_000,
-      })
-      .toContain('runs a version with topics')
-    {
-      await using one = await startMember({ name: 'one', profile: 'lan' })
-      await using other = await startMember({ name: 'other', profile: 'lan' })
-      const command = await startGreenroom('subscribe', '-m', 'news', 'mixed', '--json', '-n', '2')
-      await command.waitForLine('subscribed')
-      await one.ask('listen', 'mixed', 1_000)
-      await other.ask('send', 'mixed', 1_000)
-      expect(await one.ask('tally')).toEqual(complete(1_000))
-      await command.waitForExit()
-      expect(command.stdout).toEqual(['["other",0,""]', '["other",1,""]'])
-      expect([...one.program.stderr, ...other.program.stderr]).toEqual(QUIET)
-      expect(one.accusations()).toEqual([])
-    }
-    old.kill('SIGTERM')
-    await old.waitForExit()
-  },
-  INSTALL_MS,
-)
-
-test(
-  'version 0.2.0 and this one receive each other, and count their losses',
-  async () => {
-    const index = join(await releasedBuild('0.2.0'), 'index.ts')
+    const index = join(await lastReleaseBuild(), 'index.ts')
     writeFileSync(join(runtimeDir.path, 'package.json'), '{ "name": "news", "type": "module" }')
     for (const name of ['member', 'news']) {
       const source = fixtureSource(new URL(`fixtures/${name}.ts`, import.meta.url), index)

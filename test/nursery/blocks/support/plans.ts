@@ -22,19 +22,16 @@ interface Room {
   readonly mayLeave: boolean
 }
 
-/** @param isCurrent false leaves out what 0.6.0 lacks */
-export function randomPlan(seed: number, isCurrent = true): Plan {
-  return new Planner(seeded(seed), isCurrent).plan()
+export function randomPlan(seed: number): Plan {
+  return new Planner(seeded(seed)).plan()
 }
 
 class Planner {
   readonly #random: Rng
-  readonly #isCurrent: boolean
   #ids = 0
 
-  constructor(random: Rng, isCurrent: boolean) {
+  constructor(random: Rng) {
     this.#random = random
-    this.#isCurrent = isCurrent
   }
 
   plan(): Plan {
@@ -121,13 +118,13 @@ class Planner {
 
   #contextUse({ mayLeave }: Room): ContextStep['use'] {
     if (mayLeave && this.#chance(0.4)) return this.#oneOf('leave', 'return')
-    return this.#oneOf('drain', 'result', 'dispose', this.#isCurrent ? 'run' : 'dispose')
+    return this.#oneOf('drain', 'result', 'dispose', 'run')
   }
 
   #options(way: RemoteStep['way']): RemoteStep['options'] {
     const timeout = this.#chance(0.15) ? { timeoutMs: this.#oneOf(this.#shortMs(), LONG_LIMIT_MS) } : {}
     // After its grace period a pool would kill the worker, which the witness cannot see.
-    const grace = this.#chance(0.25) && this.#isCurrent && way !== 'pool' ? { graceMs: this.#oneOf(0, 20, 5_000) } : {}
+    const grace = this.#chance(0.25) && way !== 'pool' ? { graceMs: this.#oneOf(0, 20, 5_000) } : {}
     return { ...timeout, ...grace }
   }
 

@@ -2,25 +2,18 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { type Machines, startMachines } from '../../../hosts/support/machines.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { type Program, startProgram } from '../../../support/program.ts'
-import { type Release, releasedFixture } from '../../../support/released.ts'
 import { type ActorName, ACTORS } from '../fixtures/plan.ts'
 import { record, WITNESS_VARIABLE } from '../fixtures/witness.ts'
 import { randomPlan } from './plans.ts'
 import { awaitVerdict, PLAY_MS, type Verdict } from './verdict.ts'
 
 const ROOT = new URL('../fixtures/root.ts', import.meta.url)
-const SIBLINGS = ['handles.ts', 'peers.ts', 'plan.ts', 'program.ts', 'witness.ts']
-/** On 0.6.0, a stream or a context that opens after a stale deadline may hang its tree. */
-const RELEASED_PLAY_MS = 5_000
 
-/** @param release plays it on that release, and not on this build */
-export async function playOnHosts(seed: number, release?: Release): Promise<Verdict> {
-  const plan = randomPlan(seed, release === undefined)
-  const program = release === undefined ? fileURLToPath(ROOT) : await releasedFixture(ROOT, release, SIBLINGS)
+export async function playOnHosts(seed: number): Promise<Verdict> {
+  const plan = randomPlan(seed)
   using machines = startMachines(ACTORS.length)
   const witness = join(machines.directory, 'witness')
   const planFile = join(machines.directory, 'plan.json')
@@ -30,7 +23,7 @@ export async function playOnHosts(seed: number, release?: Release): Promise<Verd
     const host = machines.hosts[ACTORS.indexOf(name)]!
     const env = { ...machines.env(host), [WITNESS_VARIABLE]: witness }
     const args = [name, host.address, argument]
-    return await startProgram(program, { command: host.command, env, args, fromModules: release !== undefined })
+    return await startProgram(ROOT, { command: host.command, env, args })
   }
   const director = await start('director', planFile)
   const steady = await start('steady', await invitationOf('steady', director))
@@ -42,7 +35,7 @@ export async function playOnHosts(seed: number, release?: Release): Promise<Verd
     victim.kill()
   }
   // The verdict says what has not ended.
-  await director.waitForLine(/^played$/, release === undefined ? PLAY_MS : RELEASED_PLAY_MS).catch(() => {})
+  await director.waitForLine(/^played$/, PLAY_MS).catch(() => {})
   const verdict = await awaitVerdict(witness, true)
   await stop([director, steady, victim], machines)
   return verdict
