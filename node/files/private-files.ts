@@ -15,6 +15,12 @@ const RENAME_ATTEMPTS = 100
 const RENAME_PAUSE_MS = 20
 const FREE_SPACE = 'free some space on its disk, or raise the quota'
 
+/** Node's permission model disables `fsync`, also in an audit. A file is then written through, and no folder is flushed. */
+export const canFlush: boolean = process.permission === undefined
+const WRITE_THROUGH: number = canFlush ? 0 : constants.O_SYNC
+/** The flags `wx`, for a file that is to be flushed. */
+export const NEW_FILE: number = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | WRITE_THROUGH
+
 /**
  * Creates a directory that only this user can access, or checks an existing one. Returns its path.
  *
@@ -147,7 +153,7 @@ export async function writeBeside(
 ): Promise<string> {
   const temporary = join(dirname(path), temporaryName())
   try {
-    await writeFile(temporary, data, { flag: 'wx', mode: 0o600, flush })
+    await writeFile(temporary, data, { flag: flush ? NEW_FILE : 'wx', mode: 0o600, flush: flush && canFlush })
     return temporary
   } catch (error) {
     // On a full disk the write fails after it has created the file.
@@ -171,13 +177,28 @@ export function howToWrite(folder: string, error: unknown): string {
   return isDiskFull(error) ? `free some space on the disk of ${folder}` : `make ${folder} writable`
 }
 
-/** Writes a file through to the disk. Yarn's Plug'n'Play replaces `open`, and its handles cannot `sync`. */
+/** Puts this handle's writes on the disk. Unless this process {@link canFlush}, open it with `O_SYNC`. */
 export async function flushFile({ fd }: FileHandle, what: 'all' | 'data' = 'all'): Promise<void> {
-  await promisify(what === 'all' ? fsync : fdatasync)(fd)
+  // Yarn's Plug'n'Play replaces `open`, and its handles cannot `sync`.
+  if (canFlush) await promisify(what === 'all' ? fsync : fdatasync)(fd)
+}
+
+/** Puts what any process has written to a file on the disk. The file must only ever grow. */
+export async function flushAppended(path: string): Promise<void> {
+  const file = await open(path, constants.O_RDWR | WRITE_THROUGH)
+  try {
+    if (canFlush) return await flushFile(file, 'data')
+    // Writing the same bytes to the same place does not disturb the processes that append.
+    const bytes = await file.readFile()
+    await file.write(bytes, 0, bytes.length, 0)
+  } finally {
+    await file.close()
+  }
 }
 
 /** A file's new name survives a power cut only once its directory is flushed. */
 export async function syncDirectory(path: string): Promise<void> {
+  if (!canFlush) return
   const handle = await open(path, constants.O_RDONLY)
   try {
     await flushFile(handle)
@@ -246,7 +267,15 @@ function unsafe(what: string, todo: string): GreenroomError {
 
 function unusable(what: string, cause: unknown, todo: string): GreenroomError {
   const why = cause === undefined ? '' : ` (${describeError(cause)})`
-  return new GreenroomError('RENDEZVOUS_UNUSABLE', `${what}${why}; ${shortageOf(cause) ?? todo}`, { cause })
+  const cure = shortageOf(cause) ?? missingPermission(cause) ?? todo
+  return new GreenroomError('RENDEZVOUS_UNUSABLE', `${what}${why}; ${cure}`, { cause })
+}
+
+/** The cure if Node's permission model has refused a path. */
+function missingPermission(error: unknown): string | undefined {
+  if (codeOf(error) !== 'ERR_ACCESS_DENIED') return undefined
+  const { resource } = error as { resource?: string }
+  return `start Node with --allow-fs-read and --allow-fs-write for ${resource}`
 }
 
 /** Resolves with undefined if a file does not exist. Another root may rename or delete one at any time. */

@@ -1,13 +1,13 @@
 // Replaces files atomically, with blocking calls. An actor's own files use private-files.ts, which does not block.
 import fs from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { codeOf } from './private-files.ts'
+import { canFlush, codeOf } from './private-files.ts'
 
 /** Replaces a text file that other users may read. A reader, or a power cut, finds the old text or the new one. */
 export function replaceTextFile(path: string, text: string): void {
   // Other programs may be replacing other files of that folder.
   const temporary = join(dirname(path), `.${basename(path)}.new`)
-  replaceThrough(temporary, path, () => fs.writeFileSync(temporary, text, { mode: 0o644 }))
+  replaceThrough(temporary, path, () => fs.writeFileSync(temporary, text, { mode: 0o644, flag: canFlush ? 'w' : 'as' }))
 }
 
 /** Lets `make` create a file or link beside `path`, and then puts it there in one step. It creates a missing folder. */
@@ -28,8 +28,9 @@ function replaceThrough(temporary: string, path: string, make: () => void): void
   }
 }
 
-/** Writes a file, or the names in a folder, through to the disk. */
+/** Writes a file, or the names in a folder, through to the disk, if this process {@link canFlush}. */
 export function flush(path: string): void {
+  if (!canFlush) return
   const fd = fs.openSync(path, 'r')
   try {
     fs.fsyncSync(fd)

@@ -74,7 +74,7 @@ let ownStart: string | undefined
 
 /** Digits that tell this process from others with the same pid, or null if the system does not say. */
 export function ownStartTime(): string | null {
-  ownStart ??= isWindows ? openIdentityPipe() : (statusByProc(process.pid) ?? statusByPs(process.pid))?.startedAt
+  ownStart ??= isWindows ? openIdentityPipe() : statusOf(process.pid)?.startedAt
   return ownStart ?? null
 }
 
@@ -96,7 +96,7 @@ export function isPidInUse(pid: number): boolean {
 export function isRunning(pid: number, startedAt: string | null): boolean {
   if (!isPidInUse(pid)) return false
   if (isWindows) return startedAt === null || pipeExists(identityPipe(pid, startedAt))
-  const status = statusByProc(pid) ?? (startedAt === null ? undefined : statusByPs(pid))
+  const status = startedAt === null ? statusByProc(pid) : statusOf(pid)
   return status === undefined || (!status.isZombie && (startedAt === null || status.startedAt === startedAt))
 }
 
@@ -109,7 +109,7 @@ export function isRunning(pid: number, startedAt: string | null): boolean {
 export function isSameProcess(pid: number, startedAt: string | null, recordedAt: number): boolean | undefined {
   if (!isRunning(pid, startedAt)) return false
   if (isWindows) return startedAt === null ? undefined : true
-  const status = (startedAt === null ? undefined : statusByProc(pid)) ?? statusByPs(pid)
+  const status = startedAt === null ? statusByPs(pid) : statusOf(pid)
   if (status === undefined) return undefined
   return startedAt === null ? Number(status.startedAt) <= recordedAt : status.startedAt === startedAt
 }
@@ -133,6 +133,14 @@ export function stopProcess(pid: number, startedAt: string | null, signal: 'SIGT
 interface ProcessStatus {
   readonly isZombie: boolean
   readonly startedAt: string
+}
+
+/**
+ * All processes of a machine must count start times alike. So on Linux, one that may not read /proc, as under Node's
+ * permission model, does not turn to `ps`.
+ */
+function statusOf(pid: number): ProcessStatus | undefined {
+  return process.platform === 'linux' ? statusByProc(pid) : statusByPs(pid)
 }
 
 /** The start time is in ticks since boot. */

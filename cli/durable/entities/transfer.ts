@@ -9,7 +9,7 @@ import { currentIo } from '../../kit/io.ts'
 import { allWritten } from '../../kit/output/output.ts'
 import { showCount, visible } from '../../kit/output/text.ts'
 import { describeError, GreenroomError } from '../../../node/errors/errors.ts'
-import { flushFile, howToWrite, isDenied, syncDirectory } from '../../../node/files/private-files.ts'
+import { flushFile, howToWrite, isDenied, NEW_FILE, syncDirectory } from '../../../node/files/private-files.ts'
 import { currentScope, currentSignal } from '../../../node/scopes/cancel-scope.ts'
 import { StoreFailed } from '../../../durable/store/store.ts'
 import type { StoreOptions } from './declare.ts'
@@ -42,7 +42,7 @@ export async function exportEntities(file: string | undefined, options: StoreOpt
 async function writeNewFile(path: string, pages: AsyncIterable<string>): Promise<void> {
   const partial = `${path}.${randomBytes(4).toString('hex')}.partial`
   try {
-    const file = await open(partial, 'wx', 0o600)
+    const file = await open(partial, NEW_FILE, 0o600)
     try {
       for await (const text of pages) {
         await currentScope().checkpoint()

@@ -3,6 +3,7 @@ import { open, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import {
   clearTemporaryFiles,
+  canFlush,
   flushFile,
   namesIn,
   replacePrivateFile,
@@ -107,7 +108,7 @@ export class SegmentLog {
     const isNew = last === undefined || last.size >= SEGMENT_BYTES
     const index = Number.parseInt(last?.name ?? '0', 10) + (isNew ? 1 : 0)
     const path = join(this.folder, `${String(index).padStart(10, '0')}.jsonl`)
-    const file = await open(path, 'a', 0o600)
+    const file = await open(path, canFlush ? 'a' : 'as', 0o600)
     try {
       await file.appendFile(batches)
       await flushFile(file, 'data')

@@ -1,6 +1,5 @@
-import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { flushFile, syncDirectory, unlessMissing } from '../../../node/files/private-files.ts'
+import { flushAppended, syncDirectory, unlessMissing } from '../../../node/files/private-files.ts'
 import { SEALING_FILE, SPOOL_FILE } from '../../../node/history/spool.ts'
 
 let running: Promise<unknown> = Promise.resolve()
@@ -22,13 +21,6 @@ export function syncSpool(directory: string): Promise<void> {
 
 /** Entries move through the files in this order. One that has left both is in the log, which is already flushed. */
 async function sync(directory: string): Promise<void> {
-  for (const name of [SPOOL_FILE, SEALING_FILE]) {
-    const file = await unlessMissing(open(join(directory, name), 'r+'))
-    try {
-      if (file !== undefined) await flushFile(file, 'data')
-    } finally {
-      await file?.close()
-    }
-  }
+  for (const name of [SPOOL_FILE, SEALING_FILE]) await unlessMissing(flushAppended(join(directory, name)))
   await syncDirectory(directory)
 }
