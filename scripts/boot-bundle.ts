@@ -152,7 +152,7 @@ function contains(file: string): (folder: string) => boolean {
   return (folder) => file.startsWith(folder)
 }
 
-const BOOT = `// Load the library before the actor's modules: on Node 24.2, require() fails on a module that is still loading.
+const BOOT = `// Load the library before the actor's modules: require() fails on a module that is still loading.
 await import('./index.mjs')
 await import('./startup/child/child.mjs')
 `

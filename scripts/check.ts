@@ -12,7 +12,7 @@
 //   npm test -- --since=main       the test files that the changes since this revision can affect
 //   npm test -- --resume           leaves out the test files that have passed on their present inputs
 //   npm test -- --list             prints the test files, and runs nothing
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { isAbsolute, join, normalize, relative } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -225,14 +225,13 @@ function filesToRun(): Fingerprints {
 }
 
 async function runVitest(files: Fingerprints): Promise<CheckResult> {
-  const temporary = mkdtempSync(join(tmpdir(), 'greenroom-check-'))
-  const report = join(temporary, 'tests.json')
-  const env = writeRunList(join(temporary, 'files.json'), files)
+  using temporary = mkdtempDisposableSync(join(tmpdir(), 'greenroom-check-'))
+  const report = join(temporary.path, 'tests.json')
+  const env = writeRunList(join(temporary.path, 'files.json'), files)
   const reporters = ['json', 'minimal', './scripts/tests/progress-reporter.ts'].map((name) => `--reporter=${name}`)
   const args = ['run', ...reporters, `--outputFile.json=${report}`]
   const { ok } = await runCommand('vitest', args, Infinity, { live: true, env })
   const counts = readReport(report)
-  rmSync(temporary, { recursive: true, force: true })
   if (counts.passed + counts.failed === 0) return { ok: false, output: 'No test ran.', counts }
   return { ok: ok && counts.failed === 0, output: '', counts }
 }

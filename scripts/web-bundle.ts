@@ -44,6 +44,7 @@ const forBrowsers: Plugin = {
     // Packages have their own support for browsers.
     if (!id.endsWith('.ts')) return null
     const inject = Object.fromEntries(GLOBALS.map((name) => [name, [shim('globals'), name] as [string, string]]))
+    inject['Error.isError'] = [shim('util'), 'isError']
     const { code: injected, errors } = transformSync(id, code, { inject })
     if (errors.length > 0) throw errors[0]
     return { code: injected, moduleSideEffects: false }

@@ -18,6 +18,7 @@ import {
   showFault,
 } from '../features/chaos/fault.ts'
 import { planFaults, randomSeed } from '../features/chaos/plan-faults.ts'
+import type { MeshObserver } from '../features/observer/mesh-observer.ts'
 import { observeMesh } from '../features/observer/observe-mesh.ts'
 import { runtimeHere } from '../nursery/runtime/actor-runtime.ts'
 
@@ -122,12 +123,17 @@ export class ChaosFailed extends GreenroomError {
  */
 export async function runChaos(options: ChaosOptions = {}): Promise<ChaosReport> {
   const given = readOptions('runChaos', options, CHAOS_OPTIONS)
-  const { seed = randomSeed(), count = 10, maxFaultMs = 5_000, pauseMs = 200, recoverMs = RECOVER_MS } = given
-  const { where = {}, killRoots = false, kinds, invariant, recovered, onFault } = given
   // A test must not hit a real mesh only because GREENROOM_MESH is set.
   if (given.mesh === undefined && runtimeHere() === undefined)
     throw new InvalidArgument("runChaos needs a mesh: call it inside mesh.act() or run(), or pass the option 'mesh'")
-  await using observer = await observeMesh(given.mesh === undefined ? {} : { mesh: given.mesh })
+  const observer = await observeMesh(given.mesh === undefined ? {} : { mesh: given.mesh })
+  // With `await using` here, an old Node would fail to parse this entry before it could name the version that is needed.
+  return await injectFaults(observer, given).finally(() => observer[Symbol.asyncDispose]())
+}
+
+async function injectFaults(observer: MeshObserver, given: ChaosOptions): Promise<ChaosReport> {
+  const { seed = randomSeed(), count = 10, maxFaultMs = 5_000, pauseMs = 200, recoverMs = RECOVER_MS } = given
+  const { where = {}, killRoots = false, kinds, invariant, recovered, onFault } = given
   const mesh = new ChaosMesh(observer, {
     select: (members) => selectMembers(members, { where }),
     killRoots,

@@ -1,5 +1,4 @@
 import { type EventLoopUtilization, monitorEventLoopDelay, performance } from 'node:perf_hooks'
-import { threadCpuUsage } from '../system/node-compat.ts'
 
 /** How often the event loop's delay is sampled. @limit Internal */
 // Kept long, because each sample wakes an idle process.
@@ -47,7 +46,7 @@ export class ProcessMeter {
 
   /** @param isThread measure this thread instead of the whole process */
   constructor(isThread: boolean) {
-    this.#cpuUsage = isThread ? threadCpuUsage : () => process.cpuUsage()
+    this.#cpuUsage = isThread ? () => process.threadCpuUsage() : () => process.cpuUsage()
     this.#cpu = this.#cpuUsage()
     this.#loop = performance.eventLoopUtilization()
   }

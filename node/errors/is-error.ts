@@ -1,8 +1,6 @@
-import { types } from 'node:util'
-
 /** Like `instanceof Error`, but works across realms. Inside jest's sandbox, Node's own errors fail `instanceof`. */
 export function isError(value: unknown): value is Error {
-  if (types.isNativeError(value)) return true
+  if (Error.isError(value)) return true
   try {
     return value instanceof Error
   } catch {

@@ -19,8 +19,7 @@ let states: WeakMap<object, HoldState> | undefined
 /** Stops the time of an owner's timers. Returns the release function, which must be called once. */
 export function hold(owner: object): () => void {
   states ??= new WeakMap()
-  const state = states.get(owner) ?? { count: 0, since: 0, pastMs: 0, released: Promise.withResolvers<void>() }
-  states.set(owner, state)
+  const state = states.getOrInsert(owner, { count: 0, since: 0, pastMs: 0, released: Promise.withResolvers<void>() })
   if (state.count++ === 0) state.since = runningTime()
   return () => {
     if (--state.count > 0) return

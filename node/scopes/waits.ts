@@ -45,8 +45,5 @@ export function namedWaits(): NamedWait[] {
 
 function waitsHere(): Set<NamedWait> {
   const owner = inherited(OWNER)
-  if (owner === undefined) return waitsOfProcess
-  const waits = waitsOfOwners.get(owner) ?? new Set()
-  waitsOfOwners.set(owner, waits)
-  return waits
+  return owner === undefined ? waitsOfProcess : waitsOfOwners.getOrInsertComputed(owner, () => new Set())
 }

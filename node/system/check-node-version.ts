@@ -1,5 +1,5 @@
 // Every entry point imports this first, so an unsupported Node fails here and not somewhere inside a dependency.
-// Node links all modules before it runs any: no module may import a built-in name that Node 18 lacks.
+// Node parses and links an entry's modules before it runs any. scripts/bundle/ makes sure that an old Node can.
 import { unsupportedNode } from './node-version.ts'
 
 const problem = unsupportedNode()

@@ -330,8 +330,8 @@ export class PlacedCarrier implements Carrier, Shutdown {
     const { peerId: host } = record
     const uncount = spec.spread && spreadOf(runtime).count(spec, record)
     const hosts = placedOn.ensure(runtime, () => new Map())
-    const placed = hosts.get(host) ?? new Set()
-    hosts.set(host, placed.add(this))
+    const placed = hosts.getOrInsert(host, new Set())
+    placed.add(this)
     return () => {
       uncount?.()
       placed.delete(this)

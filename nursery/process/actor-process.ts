@@ -318,7 +318,7 @@ export class ActorProcess implements Describable, Observable {
         const { origin, cause } = decodeFailure(message.failure)
         const where = message.module === undefined ? '' : `${message.module}: `
         log.debug(`boot of ${origin.name} failed`, cause)
-        const advice = message.advice ?? compilerAdvice(message.module, cause, this.startMethod === 'thread')
+        const advice = message.advice ?? compilerAdvice(message.module, cause)
         this.#failBoot(`${where}${describeError(cause)}${advice}${adviceOn(cause)}`, {
           cause,
           module: message.module,

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import {
   existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -166,19 +167,16 @@ function removeOldest(cache: string): void {
 function fingerprint(library: string): string {
   const hash = createHash('sha256')
   hash.update(`${library}\n${process.version}\n`)
-  // Not imported by name: Node 20 lacks it, and would fail before the version check.
-  const sources = process
-    .getBuiltinModule('node:fs')
-    .globSync(
-      [
-        '*.ts',
-        'package-lock.json',
-        'scripts/boot-bundle.ts',
-        'scripts/bundle/*.ts',
-        '{node,rpc,discovery,telemetry,nursery,features,patterns,durable,deploy,startup,testing,cli}/**/*.ts',
-      ],
-      { cwd: library },
-    )
+  const sources = globSync(
+    [
+      '*.ts',
+      'package-lock.json',
+      'scripts/boot-bundle.ts',
+      'scripts/bundle/*.ts',
+      '{node,rpc,discovery,telemetry,nursery,features,patterns,durable,deploy,startup,testing,cli}/**/*.ts',
+    ],
+    { cwd: library },
+  )
   for (const file of sources.toSorted()) {
     const { mtimeMs, size } = statSync(join(library, file))
     hash.update(`${file} ${mtimeMs} ${size}\n`)

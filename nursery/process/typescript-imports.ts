@@ -36,11 +36,10 @@ export function resolveTypeScriptImports(urls: readonly string[]): void {
 }
 
 /** Text to append to a boot failure if a TypeScript compiler might have loaded the module, else an empty string. */
-export function compilerAdvice(url: string | undefined, error: unknown, isThread: boolean): string {
+export function compilerAdvice(url: string | undefined, error: unknown): string {
   if (!TYPESCRIPT_FILE.test(url ?? '')) return ''
   if ((error as Error | undefined)?.name !== 'SyntaxError' && !NEEDS_COMPILER.has(codeOf(error))) return ''
-  const forThread = isThread ? ". On older Node versions tsx does not reach threads: use startMethod 'process'" : ''
-  return `. Actors load TypeScript with plain Node. If the module needs a compiler (enums, path aliases, types imported without 'type'), start Node with --import tsx; in vitest, set test.execArgv to ['--import', 'tsx']${forThread}`
+  return `. Actors load TypeScript with plain Node. If the module needs a compiler (enums, path aliases, types imported without 'type'), start Node with --import tsx; in vitest, set test.execArgv to ['--import', 'tsx']`
 }
 
 function codeOf(error: unknown): string {

@@ -345,8 +345,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   }
 
   #park(task: PoolTask): void {
-    const queue = this.#parked.get(task.functionId) ?? new TaskQueue<PoolTask>()
-    this.#parked.set(task.functionId, queue)
+    const queue = this.#parked.getOrInsertComputed(task.functionId, () => new TaskQueue<PoolTask>())
     this.#queue.remove(task)
     queue.push(task)
   }

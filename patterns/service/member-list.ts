@@ -25,13 +25,10 @@ export class MemberList {
     this.#current ??= this.#read()
     const all = this.#current
     if (where === undefined) return all
-    let selected = this.#selected.get(where)
-    if (selected === undefined) {
+    return this.#selected.getOrInsertComputed(where, () => {
       const { matches } = selectionOf({ where })
-      selected = all.filter(({ record }) => matches(record))
-      this.#selected.set(where, selected)
-    }
-    return selected
+      return all.filter(({ record }) => matches(record))
+    })
   }
 
   known(): Member[] {
@@ -62,9 +59,8 @@ export class MemberList {
     const listed = new Set<Member>()
     for (const record of this.#runtime.discovery.directory.members(this.#group)) {
       const key = `${record.peerId} ${record.inc}`
-      const member = this.#known.get(key) ?? new Member(this.#runtime, record)
+      const member = this.#known.getOrInsertComputed(key, () => new Member(this.#runtime, record))
       member.update(record)
-      this.#known.set(key, member)
       listed.add(member)
     }
     for (const [key, member] of this.#known) if (!listed.has(member) && member.running === 0) this.#known.delete(key)

@@ -51,12 +51,10 @@ export class Inbound {
 
   /** Counts a subscriber. The first one starts the announcement. */
   acquire(topic: string): void {
-    let wanted = this.#wanted.get(topic)
-    if (wanted === undefined) {
+    const wanted = this.#wanted.getOrInsertComputed(topic, () => {
       const id = this.#nextId++
-      wanted = { id, cursors: new Map(), subscribers: 0, announced: this.#announce(topic, id) }
-      this.#wanted.set(topic, wanted)
-    }
+      return { id, cursors: new Map(), subscribers: 0, announced: this.#announce(topic, id) }
+    })
     wanted.subscribers += 1
   }
 
@@ -105,7 +103,7 @@ export class Inbound {
       if (cursor !== undefined) this.#skipTo(topic, cursor, cursor.end)
       cursor = { epoch, next: start, end }
       wanted.cursors.set(sender, cursor)
-      this.#topicsBySender.set(sender, (this.#topicsBySender.get(sender) ?? new Set<string>()).add(topic))
+      this.#topicsBySender.getOrInsert(sender, new Set()).add(topic)
     }
     // The last ends of a stopping sender overtake its other deliveries.
     cursor.end = Math.max(cursor.end, end)

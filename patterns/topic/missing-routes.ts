@@ -49,9 +49,9 @@ export class MissingRoutes {
 
   /** Checks a route now. Never rejects. */
   async isMissing(peerId: string): Promise<boolean> {
-    const check = this.#checks.get(peerId) ?? this.#check(peerId).finally(() => this.#checks.delete(peerId))
-    this.#checks.set(peerId, check)
-    return await check
+    return await this.#checks.getOrInsertComputed(peerId, () =>
+      this.#check(peerId).finally(() => this.#checks.delete(peerId)),
+    )
   }
 
   forget(peerId: string): void {

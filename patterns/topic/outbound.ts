@@ -178,20 +178,15 @@ export class Outbound {
   }
 
   #topic(name: string): SentTopic {
-    let topic = this.#topics.get(name)
-    if (topic === undefined) {
-      topic = {
-        topic: name,
-        epoch: randomInt(2 ** 32),
-        end: 0,
-        quietAt: 0,
-        timeline: new Timeline(),
-        forgottenUntil: this.#forgottenUntil,
-        feeds: NO_FEEDS,
-      }
-      this.#topics.set(name, topic)
-    }
-    return topic
+    return this.#topics.getOrInsertComputed(name, () => ({
+      topic: name,
+      epoch: randomInt(2 ** 32),
+      end: 0,
+      quietAt: 0,
+      timeline: new Timeline(),
+      forgottenUntil: this.#forgottenUntil,
+      feeds: NO_FEEDS,
+    }))
   }
 
   #evict(name: string): void {

@@ -57,8 +57,8 @@ export class Refusals {
 
 /** Returns false if the right is there already, or the peer has too many. */
 function addRight(peers: RightsByPeer, peerId: string, right: string): boolean {
-  const rights = peers.get(peerId) ?? new Set<string>()
+  const rights = peers.getOrInsert(peerId, new Set())
   if (rights.has(right) || rights.size >= MAX_TOPIC_REFUSALS) return false
-  peers.set(peerId, rights.add(right))
+  rights.add(right)
   return true
 }

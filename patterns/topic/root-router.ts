@@ -338,8 +338,7 @@ class InterestFilter {
   }
 
   update(peerId: string, interests: readonly Interest[]): void {
-    const wanted = this.#peers.get(peerId) ?? new Map<string, { readonly id: number; isAllowed: boolean }>()
-    this.#peers.set(peerId, wanted)
+    const wanted = this.#peers.getOrInsertComputed(peerId, () => new Map())
     for (const [topic, id, ageMs] of interests) {
       if (id < (wanted.get(topic)?.id ?? 0)) continue
       if (ageMs !== null && !wanted.has(topic) && wanted.size >= MAX_TOPICS_PER_PEER)

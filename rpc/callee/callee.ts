@@ -167,8 +167,7 @@ export class Callee {
     const refusal = this.#refusalOf?.(peer)
     if (refusal !== undefined) return refuseLane(wire, refusal)
     this.#evictOldestLane(peer)
-    const lanes = this.#lanes.get(peer) ?? new Set()
-    this.#lanes.set(peer, lanes)
+    const lanes = this.#lanes.getOrInsert(peer, new Set())
     const leave = (lane: ServedLane): void => {
       lanes.delete(lane)
       if (lanes.size === 0 && this.#lanes.get(peer) === lanes) this.#lanes.delete(peer)

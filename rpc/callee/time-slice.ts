@@ -1,5 +1,4 @@
 import type { BatchTime } from '../stats/stats.ts'
-import { threadCpuUsage } from '../../node/system/node-compat.ts'
 
 /**
  * Milliseconds per event-loop turn in which one lane may start calls. A running call is never interrupted.
@@ -160,6 +159,6 @@ export class TimeSlice {
 
 /** CPU time used by this thread. */
 function cpuMs(): number {
-  const { user, system } = threadCpuUsage()
+  const { user, system } = process.threadCpuUsage()
   return (user + system) / 1_000
 }

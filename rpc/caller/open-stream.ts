@@ -30,8 +30,10 @@ export async function openStream(
 ): Promise<Stream> {
   if (scope === undefined) return await negotiate(connection, protocol, isAlive)
   scope.throwIfCancelled()
-  const slots = negotiations.get(connection) ?? new Semaphore(MAX_STREAMS_OPENING, MAX_CALLS_WAITING, tooMany)
-  negotiations.set(connection, slots)
+  const slots = negotiations.getOrInsertComputed(
+    connection,
+    () => new Semaphore(MAX_STREAMS_OPENING, MAX_CALLS_WAITING, tooMany),
+  )
   const turn = slots.acquire(scope)
   if (turn !== undefined) await turn
   const ahead = isAhead ? openAhead(connection, protocol) : undefined

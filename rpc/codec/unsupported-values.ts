@@ -33,7 +33,7 @@ export function describeUnsupported(object: object): string | undefined {
   if (types.isProxy(object)) return 'a proxy'
   if (Array.isArray(object) || object instanceof URL) return undefined
   if (types.isMap(object) || types.isSet(object) || types.isDate(object) || types.isRegExp(object)) return undefined
-  if (types.isBoxedPrimitive(object) || types.isNativeError(object) || object instanceof Error) return undefined
+  if (types.isBoxedPrimitive(object) || Error.isError(object) || object instanceof Error) return undefined
   if (types.isAnyArrayBuffer(object) || ArrayBuffer.isView(object)) return bytesRefusal(object)
   if (types.isPromise(object)) return 'a promise (await it first)'
   if (types.isGeneratorObject(object)) return `a generator (${STREAM_ADVICE})`

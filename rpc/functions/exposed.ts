@@ -5,7 +5,6 @@ import { callingCopy, keepsServedCopy, logIfServed, recordCopy } from './module-
 import { readSchemas, withSchemas } from './module-schemas.ts'
 import type { StandardSchema } from './standard-schema.ts'
 import { packagePath } from './package-path.ts'
-import { correctMainFlag } from '../../node/system/node-compat.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { PerActor } from '../../node/scopes/per-actor.ts'
@@ -154,7 +153,6 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
   options: ExposeOptions<NoInfer<Functions>> = {},
 ): ExposedModule {
   const url = urlOf(meta)
-  correctMainFlag(meta)
   if (typeof functions !== 'object' || functions === null)
     throw new InvalidArgument(`expose takes functions by name, as in { hi }, got ${showGiven(functions)}`)
   if (typeof namespace !== 'string')

@@ -87,12 +87,11 @@ export function intercept(options: InterceptOptions): Disposable {
   if (send === undefined && serve === undefined)
     throw new InvalidArgument('intercept needs send or serve, as in { serve: (call, next) => next() }')
   const actor = owningActor()
-  const all = actor === undefined ? ofProcess : (byActor.get(actor) ?? new Set())
+  const all = actor === undefined ? ofProcess : byActor.getOrInsert(actor, new Set())
   const cure =
     'add each once, or dispose of the result of intercept(). One that is added before a join outlasts the actor'
   if (all.size >= MAX_INTERCEPTORS)
     throw new LimitExceeded('MAX_INTERCEPTORS', `${all.size} interceptors are in place: ${cure}`)
-  if (actor !== undefined) byActor.set(actor, all)
   const added = { send: send?.bind(options), serve: serve?.bind(options) }
   all.add(added)
   hasIntercepted = true

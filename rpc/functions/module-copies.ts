@@ -19,7 +19,7 @@ export function callingCopy(meta: { readonly url: string }): object {
   // A real `import.meta` has no prototype.
   if (Object.getPrototypeOf(meta) === null) return meta
   // The first two frames are this function and `expose`.
-  const file = process.getBuiltinModule('node:util').getCallSites?.(3, { sourceMap: false })[2]?.scriptName
+  const file = process.getBuiltinModule('node:util').getCallSites(3, { sourceMap: false })[2]?.scriptName
   if (file === undefined || pathToFileURL(file).href !== meta.url) return meta
   return process.getBuiltinModule('node:module').createRequire(meta.url).cache[file] ?? meta
 }

@@ -1,4 +1,3 @@
-import { types } from 'node:util'
 import { logLostError } from '../../node/actor/lost-errors.ts'
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
@@ -52,7 +51,7 @@ async function runOne(
     mayProceed = false
     // Express refuses a request with a string too, but `.then(next)` may pass one by chance.
     if (typeof given === 'string') warnRarely(interceptor, 'rpc', IGNORED_STRING)
-    inner = given instanceof Error || types.isNativeError(given) ? Promise.reject(given) : proceed()
+    inner = given instanceof Error || Error.isError(given) ? Promise.reject(given) : proceed()
     inner.catch((cause: unknown) => {
       failure = { cause }
     })

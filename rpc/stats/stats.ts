@@ -239,12 +239,11 @@ export class Stats {
   #count(id: string, kind: FunctionStats['kind']): CountedFunction {
     const full = this.#functions.size >= MAX_COUNTED_FUNCTIONS - 1
     const key = full ? '*' : id
-    let counted = this.#functions.get(key)
-    if (counted === undefined) {
-      counted = { id: key, kind: full ? 'value' : kind, calls: new CallCounter() }
-      this.#functions.set(key, counted)
-    }
-    return counted
+    return this.#functions.getOrInsertComputed(key, () => ({
+      id: key,
+      kind: full ? 'value' : kind,
+      calls: new CallCounter(),
+    }))
   }
 }
 

@@ -1,11 +1,13 @@
 // The bundle's ES modules, which take the library's exports from its script and the packages from the loader.
+import { isBuiltin } from 'node:module'
 import { dirname, extname, join, posix, relative } from 'node:path'
 import type { Plugin } from 'rolldown'
 import { parseAst } from 'rolldown/parseAst'
 import { type Edit, edited, nameOf } from '../../startup/bundle/edit-code.ts'
 import { readModule } from '../../startup/bundle/read-module.ts'
 import type { LibraryScript } from './library-script.ts'
-import { type Binding, isLinked, type LinkedImports, patternOf } from './linked-imports.ts'
+import { type Binding, declareBuiltin, isLinked, type LinkedImports, patternOf } from './linked-imports.ts'
+import { requireOldNodeSyntax } from './old-node-syntax.ts'
 
 type Statement = ReturnType<typeof parseAst>['body'][number]
 type Specifier = Extract<Statement, { type: 'ImportDeclaration' }>['specifiers'][number]
@@ -46,6 +48,7 @@ export function libraryChunks(library: LibraryScript, packages: LinkedImports, e
       return { id: IN_LIBRARY + target, external: true }
     },
     generateBundle(_, files) {
+      for (const name of exported) requireOldNodeSyntax(files, `${name}.mjs`)
       for (const chunk of Object.values(files).filter((file) => file.type === 'chunk')) {
         chunk.code = withLoadedImports(chunk.code, chunk.fileName, library, packages)
         if (chunk.isEntry && exported.includes(chunk.name)) chunk.code = withPatchedEntry(chunk.code, chunk.name)
@@ -54,7 +57,7 @@ export function libraryChunks(library: LibraryScript, packages: LinkedImports, e
   }
 }
 
-/** Rewrites a chunk's imports of the library and of linked packages. */
+/** Rewrites a chunk's imports of the library, of linked packages and of Node's modules. */
 function withLoadedImports(code: string, file: string, library: LibraryScript, packages: LinkedImports): string {
   const edits: Edit[] = []
   const needs = new Set<string>()
@@ -70,6 +73,9 @@ function withLoadedImports(code: string, file: string, library: LibraryScript, p
     } else if (isLinked(source.value)) {
       edits.push({ start, end, text: packages.declare(source.value, bindings) })
       needs.add(`import{loadPackage as $package}from"${pathTo(LOADER, file)}";`)
+    } else if (isBuiltin(source.value)) {
+      // An old Node would fail on the import of a name that it lacks, before the version check runs.
+      edits.push({ start, end, text: declareBuiltin(`process.getBuiltinModule("${source.value}")`, bindings) })
     }
   }
   const lazy = `import("${pathTo('.', file)}/`

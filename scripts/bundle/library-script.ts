@@ -4,7 +4,7 @@ import { Script } from 'node:vm'
 import { type Edit, edited, toAscii } from '../../startup/bundle/edit-code.ts'
 import { MODULE_MARK } from '../../startup/bundle/library-format.ts'
 import { type Imported, type ModuleSource, readModule, replaceUse } from '../../startup/bundle/read-module.ts'
-import { type Binding, isLinked, type LinkedImports, patternOf } from './linked-imports.ts'
+import { type Binding, declareBuiltin, isLinked, type LinkedImports } from './linked-imports.ts'
 
 /** What the loader passes to each module. `$values` has the exports of all of them. */
 const PARAMETERS = '$values,$meta,$import,$builtin,$package'
@@ -146,12 +146,7 @@ export class LibraryScript {
   #declareForeign(from: string, bindings: readonly Binding[]): string {
     if (isLinked(from)) return this.#packages.declare(from, bindings)
     if (!isBuiltin(from)) throw new Error(`the library's script cannot import ${from} statically`)
-    const builtin = `$builtin(${JSON.stringify(from)})`
-    // A built-in module is its own default export.
-    const isWhole = ([name]: Binding): boolean => name === '*' || name === 'default'
-    const named = patternOf(bindings.filter((binding) => !isWhole(binding)))
-    const targets = [...bindings.filter(isWhole).map(([, local]) => local), named]
-    return `const ${targets.map((target) => `${target}=${builtin}`).join()};`
+    return declareBuiltin(`$builtin(${JSON.stringify(from)})`, bindings)
   }
 
   /** Replaces `import.meta` and `import()`, which a script lacks. Every module has a file in the bundle. */

@@ -35,6 +35,15 @@ export class LinkedImports {
   }
 }
 
+/** Returns the declaration that replaces an import of Node's. @param builtin an expression for that module */
+export function declareBuiltin(builtin: string, bindings: readonly Binding[]): string {
+  // A built-in module is its own default export.
+  const isWhole = ([name]: Binding): boolean => name === '*' || name === 'default'
+  const named = patternOf(bindings.filter((binding) => !isWhole(binding)))
+  const targets = [...bindings.filter(isWhole).map(([, local]) => local), named]
+  return `const ${targets.map((target) => `${target}=${builtin}`).join()};`
+}
+
 /** As in `{"a":b}`. */
 export function patternOf(bindings: readonly Binding[]): string {
   return `{${bindings.map(([name, local]) => `${JSON.stringify(name)}:${local}`).join()}}`

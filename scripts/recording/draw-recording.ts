@@ -16,8 +16,7 @@ export function drawRecording({ columns, rows, frames, length }: Recording, titl
     const uses = screen.flatMap((runs, y) => {
       if (runs.length === 0) return []
       const drawn = runs.map(drawRun).join('')
-      const id = lines.get(drawn) ?? `l${lines.size}`
-      lines.set(drawn, id)
+      const id = lines.getOrInsert(drawn, `l${lines.size}`)
       return [`<use href="#${id}" y="${y * CELL_HEIGHT}"/>`]
     })
     return `<g transform="translate(${i * width} 0)">${uses.join('')}</g>`

@@ -45,8 +45,7 @@ export class NamedFiles {
 
   #addToFolders(path: string): void {
     for (let folder = posix.dirname(path); folder !== '.' && folder !== 'test'; folder = posix.dirname(folder)) {
-      if (!this.#byPath.has(folder)) this.#byPath.set(folder, [])
-      this.#byPath.get(folder)!.push(path)
+      this.#byPath.getOrInsert(folder, []).push(path)
     }
   }
 }

@@ -41,19 +41,70 @@ type Origin = readonly [module: Module, name: string]
 const COMMON_JS = new Set(['debug', 'ms', 'hashlru', 'is-electron', '@chainsafe/as-chacha20poly1305'])
 
 /**
- * `$grFail` remembers a module's error for it and for the importers that have started, as those in its cycle have.
- * `$grUnbound` keeps a call of a live import from having a `this`.
+ * Runs the modules of the script. Each entry of `$grModules` has the indices of a module's imports, and its body as a
+ * generator. The body's first step declares its exports, and its second step runs its code. Every name begins with
+ * `$gr`, so that no module shadows it.
  */
-const RUNTIME = `const $gr=[],$grSteps=[],$grRan=[],$grErrors=new Map(),$grUnbound=f=>f
-function $grLink(i){if($grSteps[i])return;const[deps,body]=$grModules[i];($grSteps[i]=body()).next();deps.forEach($grLink)}
-function $grRun(i){if($grErrors.has(i))throw $grErrors.get(i);if($grRan[i])return;$grRan[i]=true
-try{$grModules[i][0].forEach($grRun);$grSteps[i].next()}catch(error){$grFail(i,error);throw error}}
-function $grFail(i,error){if($grErrors.has(i))return;$grErrors.set(i,error)
-$grModules.forEach(([deps],j)=>$grRan[j]&&deps.includes(i)&&$grFail(j,error))}
-function $grLoad(i){$grLink(i);$grRun(i)}
-async function $grLater(i,namespace){await null;$grLoad(i);return namespace()}
-function $grNamespace(getters){
-return Object.seal(Object.defineProperty(Object.setPrototypeOf(getters,null),Symbol.toStringTag,{value:"Module"}))}`
+const RUNTIME = `
+// By module: a function that reads its exports, its running generator, whether it has started, and its error.
+const $gr = []
+const $grSteps = []
+const $grHasStarted = []
+const $grErrors = new Map()
+
+// All exports are declared before any code runs, because the modules of a cycle use each other's functions.
+function $grLoad(index) {
+  $grLink(index)
+  $grRun(index)
+}
+
+function $grLink(index) {
+  if ($grSteps[index]) return
+  const [imports, body] = $grModules[index]
+  $grSteps[index] = body()
+  $grSteps[index].next()
+  imports.forEach($grLink)
+}
+
+function $grRun(index) {
+  if ($grErrors.has(index)) throw $grErrors.get(index)
+  if ($grHasStarted[index]) return
+  $grHasStarted[index] = true
+  try {
+    const [imports] = $grModules[index]
+    imports.forEach($grRun)
+    $grSteps[index].next()
+  } catch (error) {
+    $grFail(index, error)
+    throw error
+  }
+}
+
+// Remembers an error for a module, and for the importers that have started, as those in its cycle have.
+function $grFail(index, error) {
+  if ($grErrors.has(index)) return
+  $grErrors.set(index, error)
+  for (const [importer, [imports]] of $grModules.entries())
+    if ($grHasStarted[importer] && imports.includes(index)) $grFail(importer, error)
+}
+
+// Stands for a dynamic import, which never runs a module at once.
+async function $grLater(index, namespace) {
+  await null
+  $grLoad(index)
+  return namespace()
+}
+
+function $grNamespace(getters) {
+  Object.setPrototypeOf(getters, null)
+  Object.defineProperty(getters, Symbol.toStringTag, { value: 'Module' })
+  return Object.seal(getters)
+}
+
+// Keeps a call of a live import from having a 'this'.
+function $grUnbound(imported) {
+  return imported
+}`
 
 /**
  * Returns a {@link Header} and a script, which evaluates to a `LinkedScript`.

@@ -89,10 +89,8 @@ export class Faults {
   #target(seen: SeenRun, id: string, type: string, source = type): Target {
     const numberIn = (group: string): string => {
       const key = `${seen.name} ${group}`
-      const numbers = this.#numbers.get(key) ?? new Map<string, number>()
-      this.#numbers.set(key, numbers)
-      if (!numbers.has(id)) numbers.set(id, numbers.size + 1)
-      return `${group} ${numbers.get(id)}`
+      const numbers = this.#numbers.getOrInsertComputed(key, () => new Map())
+      return `${group} ${numbers.getOrInsert(id, numbers.size + 1)}`
     }
     return { seen, id, byNumber: numberIn(type), bySource: numberIn(source) }
   }

@@ -32,8 +32,7 @@ export class Replays implements TestHooks {
   }
 
   replaysAfter({ path }: RunRef, run: Run, id: string): boolean {
-    const spent = this.#spent.get(path) ?? { entries: 0, names: new Set() }
-    this.#spent.set(path, spent)
+    const spent = this.#spent.getOrInsert(path, { entries: 0, names: new Set() })
     const isNewName = spent.names.size < REPLAYED_NAMES && !spent.names.has(baseNameOf(id))
     if (isNewName) spent.names.add(baseNameOf(id))
     else if (spent.entries > REPLAYED_ENTRIES + READS_PER_ENTRY * run.entries) return false

@@ -64,12 +64,11 @@ export class SeenRuns {
   }
 
   #nameOf(path: string, stem: string): string {
-    if (!this.#names.has(path)) {
+    return this.#names.getOrInsertComputed(path, () => {
       const number = (this.#namesakes.get(stem) ?? 0) + 1
       this.#namesakes.set(stem, number)
-      this.#names.set(path, number > 1 ? `${stem}[${number}]` : stem)
-    }
-    return this.#names.get(path)!
+      return number > 1 ? `${stem}[${number}]` : stem
+    })
   }
 }
 

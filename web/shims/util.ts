@@ -25,7 +25,6 @@ export const types = {
   isKeyObject: never,
   isMap: tagged('Map'),
   isModuleNamespaceObject: tagged('Module'),
-  isNativeError: tagged('Error'),
   isNumberObject: tagged('Number'),
   isPromise: tagged('Promise'),
   // A page cannot detect a proxy, so reactive objects and arrays are sent as the data that they show.
@@ -49,3 +48,6 @@ export function inspect(value: unknown): string {
   if (typeof value === 'string') return `'${value}'`
   return Object(value) === value ? Object.prototype.toString.call(value) : String(value)
 }
+
+/** Stands for `Error.isError`. */
+export const isError = tagged('Error')
