@@ -9,7 +9,7 @@ import { checksumOf } from '../startup/bundle/file-checksums.ts'
 import { SOURCES_FILE } from '../startup/bundle/library-format.ts'
 import { facadeOf, libraryChunks, libraryModule, LOADER, TRACED } from './bundle/library-chunks.ts'
 import { LibraryScript } from './bundle/library-script.ts'
-import { isPackage, LinkedImports } from './bundle/linked-imports.ts'
+import { isPackage, LEFT_TO_NODE, LinkedImports } from './bundle/linked-imports.ts'
 import { NODE_ENTRIES } from './bundle/node-entries.ts'
 import { readSources } from './bundle/read-sources.ts'
 import { writeLoader } from './bundle/write-loader.ts'
@@ -54,7 +54,8 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   writeFileSync(join(to, 'library.mjs'), libraryModule(isPackaged ? '../' : `${pathToFileURL(sources).href}/`))
   writeChecksums(sources, isPackaged ? [...library.files, ...bundled] : [], to)
   await writeLoader(to, packages.entries)
-  writeTraced(Object.keys(packages.entries), to)
+  // Next.js cannot parse a chunk that has `using`, and would miss the packages that it imports.
+  writeTraced([...Object.keys(packages.entries), ...LEFT_TO_NODE], to)
   // The package's exports lead to the bundle. Imports of the sources need a hook.
   writeStarters(isPackaged ? '' : redirectCode(from, modules, extension), to)
 }

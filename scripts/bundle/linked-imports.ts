@@ -2,7 +2,7 @@ import { isBuiltin } from 'node:module'
 import { isAbsolute } from 'node:path'
 
 /** Packages that Node loads: the command's, which starts without the others, and those that few processes use. */
-const LEFT_TO_NODE = new Set([
+export const LEFT_TO_NODE: ReadonlySet<string> = new Set([
   'commander',
   'opentelemetry-api-1.3',
   '@achingbrain/nat-port-mapper',

@@ -36,7 +36,7 @@ export function readSource(path: string): Source {
   return parsed.get(path) ?? parseSource(path, readFileSync(new URL(path, projectRoot), 'utf8'))
 }
 
-export function importedSource(importer: Source, specifier: string): Source {
+function importedSource(importer: Source, specifier: string): Source {
   return readSource(join(dirname(importer.path), specifier))
 }
 

@@ -1,7 +1,7 @@
 // Judges the witness's record by the three laws of blocks.
 import { type Entry, names, type WitnessRecord } from './record.ts'
 
-export const LAWS = ['nothing outlives its nursery', 'no error is lost', 'no ended block has a deadline'] as const
+const LAWS = ['nothing outlives its nursery', 'no error is lost', 'no ended block has a deadline'] as const
 
 export interface Violation {
   readonly law: (typeof LAWS)[number]
