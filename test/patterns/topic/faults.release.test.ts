@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { openNursery, run, type RunOptions } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -41,7 +42,7 @@ test('a frozen child delays other subscribers only briefly, and counts exactly w
 test(
   'the last release and this build receive each other, and count their losses',
   async () => {
-    const index = join(await lastReleaseBuild(), 'index.ts')
+    const index = pathToFileURL(join(await lastReleaseBuild(), 'index.ts')).href
     writeFileSync(join(runtimeDir.path, 'package.json'), '{ "name": "news", "type": "module" }')
     for (const name of ['member', 'news']) {
       const source = fixtureSource(new URL(`fixtures/${name}.ts`, import.meta.url), index)
