@@ -11,19 +11,10 @@ const MAX_SHOWN_BIGINT = 10n ** BigInt(MAX_SHOWN_SIZE)
  * @param path names the value in errors, such as `limits.memoryMb`
  * @throws InvalidArgument
  */
-export interface OptionType<T> {
-  (value: unknown, path: string): T
-  /** Set by {@link renamedTo}. */
-  readonly newName?: string
-}
+export type OptionType<T> = (value: unknown, path: string) => T
 
 /** The type of every option of an interface. A missing option, or one of another type, does not compile. */
 export type OptionTypes<Options> = { readonly [Name in keyof Required<Options>]: OptionType<Options[Name]> }
-
-/** Declares an option's deprecated name, after the new one. `readOptions` returns its value under the new name. */
-export function renamedTo<T>(newName: string, type: OptionType<T>): OptionType<T> {
-  return Object.assign((value: unknown, path: string) => type(value, path), { newName })
-}
 
 /**
  * Checks the names, types and values of options against their declaration, and returns a checked copy. An option that is
@@ -43,20 +34,12 @@ export function readOptions<Options extends object>(
     throw new InvalidArgument(`the options of ${taker} must be an object, got ${showGiven(options)}`)
   for (const name of Object.keys(options))
     if (!Object.hasOwn(types, name))
-      throw new InvalidArgument(`'${name}' is not an option of ${taker}: use ${inWords(currentNames(types))}`)
+      throw new InvalidArgument(`'${name}' is not an option of ${taker}: use ${inWords(Object.keys(types))}`)
   const read: Record<string, unknown> = {}
   for (const name in types) {
     if (!(name in options)) continue
     const value = options[name]
-    const type = types[name]
-    const checked = value === undefined || value === null ? undefined : type(value, prefix + name)
-    const { newName } = type
-    if (newName === undefined) read[name] = checked
-    else if (read[newName] === undefined) read[newName] = checked
-    else if (checked !== undefined && checked !== read[newName])
-      throw new InvalidArgument(
-        `${taker} got ${newName} ${showGiven(read[newName])} and its deprecated name ${name} ${showGiven(value)}: give only ${newName}`,
-      )
+    read[name] = value === undefined || value === null ? undefined : types[name](value, prefix + name)
   }
   return read as Options
 }
@@ -65,10 +48,6 @@ export function readOptions<Options extends object>(
 export function showGiven(value: unknown): string {
   if (isSlowToShow(value)) return 'a value that is too large to show'
   return inspect(value, { depth: 0, maxStringLength: 80, breakLength: Infinity }).slice(0, 200)
-}
-
-function currentNames(types: Record<string, OptionType<unknown>>): string[] {
-  return Object.keys(types).filter((name) => types[name]!.newName === undefined)
 }
 
 function inWords(names: readonly string[]): string {
