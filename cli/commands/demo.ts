@@ -6,8 +6,9 @@ import { MAX_ASKED_AT_ONCE } from '../../nursery/inspect/ask-all.ts'
 import { readDashboardAddress } from '../dashboard/read-address.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
 import { checkHost, isMachine } from '../demo/check-host.ts'
-import { playLocally } from '../demo/play-locally.ts'
+import { withLocalShop } from '../demo/local-shop.ts'
 import { playOnHosts } from '../demo/play-on-hosts.ts'
+import { type ShowOptions, showDashboard } from '../demo/show-dashboard.ts'
 import { CommandError } from '../kit/command-error.ts'
 import { chooseMesh, type MeshChoice } from '../kit/mesh/choose-mesh.ts'
 import { type MeshView, openMeshView } from '../kit/mesh/mesh-view.ts'
@@ -20,14 +21,22 @@ interface UsableMesh {
 }
 
 /** Runs a shop on the mesh's hosts, or else on this machine, and shows it until a signal arrives. */
-export async function demo(options: InspectOptions['demo']): Promise<void> {
+export async function demo(options: InspectOptions['demo']): Promise<number | void> {
   const { web: address = ':0', open, local = false } = options
   // A bad address fails before anything has started.
   readDashboardAddress(address)
   const output = openOutput(false)
   const usable = local ? undefined : await findUsableMesh(options, output)
-  if (usable === undefined) await playLocally({ address, open }, output)
-  else await playOnHosts(usable.mesh, usable.arbiter, { address, open }, output)
+  if (usable === undefined) return await playLocally({ address, open }, output)
+  await playOnHosts(usable.mesh, usable.arbiter, { address, open }, output)
+}
+
+/** Returns the exit code. */
+async function playLocally(options: ShowOptions, output: Output): Promise<number> {
+  // The local shop changes this process's variables, and the browser needs the user's own.
+  const browserEnv = { ...process.env }
+  await output.line('four programs on this machine run a shop: kill the arbiter on the page, and watch the election')
+  return await withLocalShop(async (mesh) => await showDashboard({ ...options, mesh, act: true, browserEnv }, output))
 }
 
 /** Prints why there is none. @throws CommandError `NOBODY_THERE` only for a mesh that an option names */

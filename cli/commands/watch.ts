@@ -1,7 +1,8 @@
 import { type WriteStream } from 'node:tty'
 import { badOption, CommandError, EXIT } from '../kit/command-error.ts'
-import { withMesh } from '../kit/mesh/with-mesh.ts'
+import { withMeshName } from '../kit/mesh/with-mesh.ts'
 import { openMeshView } from '../kit/mesh/mesh-view.ts'
+import type { Output } from '../kit/output/output.ts'
 import { currentIo } from '../kit/io.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
 
@@ -12,8 +13,8 @@ const MIN_WATCH_INTERVAL_MS = 250
 
 /** Shows the dashboard, in the terminal or in a browser, until the user quits. Returns the exit code. */
 export async function watch(options: InspectOptions['watch']): Promise<number> {
-  const { interval = WATCH_INTERVAL_MS, demo = false, web } = options
-  if (web === undefined && options.act === true) throw badOption('--act requires --web')
+  const { interval = WATCH_INTERVAL_MS, demo = false, act = false, web } = options
+  if (web === undefined && act) throw badOption('--act requires --web')
   if (web === undefined) checkTerminal()
   if (interval < MIN_WATCH_INTERVAL_MS)
     throw new CommandError(
@@ -21,20 +22,20 @@ export async function watch(options: InspectOptions['watch']): Promise<number> {
       EXIT.usage,
       `--interval must be at least ${MIN_WATCH_INTERVAL_MS} ms, got ${interval} ms`,
     )
-  if (web !== undefined)
-    return await (await import('./watch-web.ts')).watchWeb(web === true ? ':0' : web, interval, options)
-  const see = demo ? async () => await (await import('../watch/demo/open-demo.ts')).openDemo() : openMeshView
-  const code = await withMesh(
-    options,
-    async (meshView) => {
-      const { runScreen } = await import('../watch/run-screen.ts')
-      await runScreen(meshView, interval, { coloured: isColoured(), showErrors: !demo })
-    },
-    see,
-  )
-  // The demo mesh lives in this process, so it needs no graceful shutdown.
-  if (demo) process.exit(code)
-  return code
+  const show = async (mesh: string, output: Output): Promise<void> => {
+    if (web === undefined) return await watchInTerminal(mesh, interval)
+    const { watchWeb } = await import('./watch-web.ts')
+    await watchWeb(web === true ? ':0' : web, { mesh, act, intervalMs: interval }, output)
+  }
+  if (!demo) return await withMeshName(options, show)
+  const { withLocalShop } = await import('../demo/local-shop.ts')
+  return await withLocalShop(show)
+}
+
+async function watchInTerminal(mesh: string, intervalMs: number): Promise<void> {
+  await using meshView = await openMeshView(mesh)
+  const { runScreen } = await import('../watch/run-screen.ts')
+  await runScreen(meshView, intervalMs, { coloured: isColoured() })
 }
 
 /** @throws CommandError without an interactive terminal */

@@ -99,7 +99,7 @@ function declare(declaration: Declaration) {
       .option('-i, --interval <time>', 'refresh interval, at least 250ms; default 1s', readTimeout)
       .option('--web [address]', 'serves it to a browser, on a loopback port such as :7070; default any free port')
       .option('--act', 'with --web: lets the page stop actors, set log levels, steer runs, and retry or drop timers')
-      .option('--demo', 'shows a demo mesh that runs in this process'),
+      .option('--demo', "shows the shop of 'greenroom demo --local'"),
     demo: declaration
       .screenOf('demo', "runs a demo shop on the mesh's hosts, or else on this machine, and opens the dashboard", [
         'greenroom demo',

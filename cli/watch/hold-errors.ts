@@ -3,8 +3,8 @@ import { Ring } from '../../node/async/ring.ts'
 /** Maximum buffered writes. The oldest is dropped first. */
 const MAX_HELD = 200
 
-/** Buffers stderr to keep it off the screen. Returns a function that restores it and optionally prints the buffer. */
-export function holdErrors(): (show: boolean) => void {
+/** Buffers stderr to keep it off the screen. Returns a function that restores it and prints the buffer. */
+export function holdErrors(): () => void {
   const { stderr } = process
   if (!stderr.isTTY) return () => {}
   const held = new Ring<string | Uint8Array>({ maxItems: MAX_HELD })
@@ -15,8 +15,8 @@ export function holdErrors(): (show: boolean) => void {
     if (typeof done === 'function') queueMicrotask(() => void done())
     return true
   }
-  return (show) => {
+  return () => {
     stderr.write = write
-    if (show) for (const piece of held.take()) write(piece)
+    for (const piece of held.take()) write(piece)
   }
 }

@@ -26,8 +26,6 @@ export interface ScreenSource {
 
 export interface TerminalOptions {
   readonly coloured: boolean
-  /** Print the buffered stderr output on close. */
-  readonly showErrors: boolean
 }
 
 /** Takes over the process's terminal, until `close` or the end of the process. */
@@ -52,7 +50,7 @@ export class Terminal {
     this.#listen(stdin, 'error', () => {})
     this.#listen(process, 'exit', () => this.close())
     // Print a crash on the normal screen, where it stays readable.
-    this.#listen(process, 'uncaughtExceptionMonitor', () => this.close(true))
+    this.#listen(process, 'uncaughtExceptionMonitor', () => this.close())
     for (const signal of FATAL_SIGNALS) this.#listen(process, signal, () => this.#endBy(signal))
     this.#listen(stdout, 'resize', () => {
       this.#painted = []
@@ -72,7 +70,7 @@ export class Terminal {
   }
 
   /** Restores the terminal. */
-  close(showErrors: boolean = this.#options.showErrors): void {
+  close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
     clearTimeout(this.#timer)
@@ -80,7 +78,7 @@ export class Terminal {
     process.stdout.write(GIVE_BACK)
     process.stdin.setRawMode(false).pause()
     for (const remove of this.#removeListeners) remove()
-    this.#releaseErrors(showErrors)
+    this.#releaseErrors()
   }
 
   /** Sends only the rows that have changed. */

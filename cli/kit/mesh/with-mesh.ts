@@ -30,15 +30,13 @@ export interface MeshCommandOptions extends MeshChoice {
  * including its remote calls.
  *
  * @param body returns the exit code; default 0
- * @param connect opens the view of a mesh
  */
 export async function withMesh(
   options: MeshCommandOptions,
   body: (meshView: MeshView, output: Output) => Promise<number | void>,
-  connect: (mesh: string) => Promise<MeshView> = openMeshView,
 ): Promise<number> {
   return await withMeshName(options, async (mesh, output) => {
-    await using meshView = await within(options.timeout, async () => await connect(mesh))
+    await using meshView = await within(options.timeout, async () => await openMeshView(mesh))
     return await body(meshView, output)
   })
 }

@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { makeRuntimeDir } from '../../support/runtime-dir.ts'
 import { greenroom } from '../support/greenroom.ts'
@@ -5,18 +6,19 @@ import { openTerminal } from '../support/terminal.ts'
 import { expectGivenBack, shows } from '../support/watched.ts'
 
 describe('greenroom watch', () => {
-  test('has a demo that needs no mesh', async () => {
+  test("--demo shows the demo's shop without a mesh, and leaves nothing", async () => {
     using runtime = makeRuntimeDir()
-    using terminal = openTerminal(runtime.path, 80, 24, ['watch', '--demo'])
-    const cast = ['globe', 'rose', 'swan', 'hamlet', 'juliet', 'puck']
-    const screen = await shows(terminal, 'the cast plays', (text) => cast.every((name) => text.includes(name)))
+    using terminal = openTerminal(runtime.path, 80, 40, ['watch', '--demo'], { TMPDIR: runtime.path })
+    const cast = ['lyric', 'odeon', 'rex', 'roxy', 'demo:catalogue', 'demo:checkout']
+    await shows(terminal, 'the shop is open', (text) => cast.every((name) => text.includes(name)))
     const callsOf = (text: string): number => Number(/(\S+) calls\/s/.exec(text)?.[1])
     const first = await shows(terminal, 'calls are counted', (text) => callsOf(text) > 0)
     await shows(terminal, 'numbers move', (text) => callsOf(text) !== callsOf(first))
-    expect(screen).toMatch(/arbiter \w+, term \d+/)
+    await shows(terminal, 'an arbiter is elected', (text) => /arbiter \w+, term \d+/.test(text))
     // Ctrl-Z would stop the process and leave the shell on the alternate screen.
     terminal.press('C-z', 'q')
     await expectGivenBack(terminal, 0)
+    expect(readdirSync(runtime.path).filter((name) => name.startsWith('greenroom-demo-'))).toEqual([])
   })
 
   test('says what to use instead where there is no terminal', async () => {

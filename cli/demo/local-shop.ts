@@ -1,10 +1,11 @@
 import { spawn } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
-import { currentSignal, openNursery, run, sleep } from '../../index.ts'
+import { currentSignal, sleep } from '../../index.ts'
+import { raceTasks } from '../../node/async/race-tasks.ts'
 import { bundleOptions } from '../kit/bundle-options.ts'
 import { CommandError, EXIT } from '../kit/command-error.ts'
+import { withMeshName } from '../kit/mesh/with-mesh.ts'
 import type { Output } from '../kit/output/output.ts'
-import { type ShowOptions, showDashboard } from './show-dashboard.ts'
 import { temporaryFolder, unpackShop } from './unpack-shop.ts'
 
 const MESH = 'demo'
@@ -16,24 +17,23 @@ const MAX_KEPT_OUTPUT = 2_000
 /** The variables that would lead to the user's own mesh or store. */
 const MESH_VARIABLES = ['MESH', 'JOIN', 'QUORUM', 'SECRET_FILE', 'STORE'].map((name) => `GREENROOM_${name}`)
 
-/** Runs the shop in four programs on this machine, in a temporary mesh, until a signal arrives. */
-export async function playLocally(options: ShowOptions, output: Output): Promise<void> {
-  const folder = temporaryFolder()
-  const { localHost } = unpackShop(folder)
-  const browserEnv = { ...process.env }
-  keepMeshIn(folder)
-  await output.line('four programs on this machine run a shop: kill the arbiter on the page, and watch the election')
-  // This root is in a private mesh, so the page cannot kill it.
-  await run(() =>
-    openNursery(async (nursery) => {
-      const hosts = new EventEmitter()
-      for (const name of HOSTS)
-        nursery.start(() => keepRunning([localHost, name, MESH, folder], () => hosts.emit('up')))
-      // The page would otherwise begin by saying that no root answers.
+/**
+ * Runs the shop in four programs on this machine, in a temporary mesh, until `show` returns or a signal arrives. Returns
+ * the exit code.
+ */
+export async function withLocalShop(show: (mesh: string, output: Output) => Promise<void>): Promise<number> {
+  return await withMeshName({ mesh: MESH }, async (mesh, output) => {
+    const folder = temporaryFolder()
+    const { localHost } = unpackShop(folder)
+    keepMeshIn(folder)
+    const hosts = new EventEmitter()
+    const keepHosts = HOSTS.map((name) => () => keepRunning([localHost, name, mesh, folder], () => hosts.emit('up')))
+    await raceTasks(...keepHosts, async () => {
+      // The view would otherwise begin by saying that no root answers.
       await once(hosts, 'up', { signal: currentSignal() })
-      await showDashboard({ ...options, mesh: MESH, act: true, browserEnv }, output)
-    }),
-  )
+      await show(mesh, output)
+    })
+  })
 }
 
 function keepMeshIn(folder: string): void {
