@@ -5,7 +5,7 @@ import { EVALUATE_MS } from '../limits.ts'
 import type { Evaluated, Step, Verdict } from '../protocol.ts'
 import { COMMAND_NAMES, HELP, parseCommand } from './commands.ts'
 import { LineEditor, type Terminal } from './line-editor.ts'
-import type { PromptQueue, Turn } from './prompt-queue.ts'
+import type { PromptQueue, QueuedStop } from './prompt-queue.ts'
 import { Renderer } from './render.ts'
 
 /** Source lines on each side of the current one. */
@@ -28,7 +28,7 @@ export class Prompt {
   readonly #editor: LineEditor
   readonly #render: Renderer
   #typed: string[] = []
-  #shown: Turn | undefined
+  #shown: QueuedStop | undefined
   #shownCancel: string | undefined
   #frame = 0
   #lastStep: Step | undefined
@@ -83,10 +83,10 @@ export class Prompt {
     if (this.#isBusy) return
     this.#isBusy = true
     while (!this.#isClosed) {
-      const turn = this.#queue.current
+      const queued = this.#queue.current
       try {
-        if (turn !== this.#shown) await this.#switchTo(turn)
-        else if (turn !== undefined && this.#typed.length > 0) await this.#run(turn, this.#typed.shift()!)
+        if (queued !== this.#shown) await this.#switchTo(queued)
+        else if (queued !== undefined && this.#typed.length > 0) await this.#run(queued, this.#typed.shift()!)
         else break
       } catch (error) {
         const { message } = error as Error
@@ -113,7 +113,7 @@ export class Prompt {
     this.#editor.ask(`${visible(actor.name)}> `)
   }
 
-  async #switchTo(turn: Turn | undefined): Promise<void> {
+  async #switchTo(queued: QueuedStop | undefined): Promise<void> {
     const before = this.#shown
     if (before !== undefined && !before.isDone) {
       // Text that was meant for one stop must not run in another.
@@ -122,17 +122,17 @@ export class Prompt {
       if (before.stop.kind !== 'running' && !this.#queue.waiting.includes(before))
         this.#editor.print([` ${visible(before.stop.actor.name)} has ended, or another debugger has taken over`])
     }
-    this.#shown = turn
+    this.#shown = queued
     this.#shownCancel = undefined
     this.#frame = 0
-    if (turn === undefined) return
-    if (turn.stop.kind !== 'pause') this.#lastStep = undefined
+    if (queued === undefined) return
+    if (queued.stop.kind !== 'pause') this.#lastStep = undefined
     this.#editor.open()
-    await this.#draw(turn, this.#lastStep !== undefined)
+    await this.#draw(queued, this.#lastStep !== undefined)
   }
 
   /** @param isBrief leaves out the lines that a step or a change of frame does not affect */
-  async #draw({ agent, stop }: Turn, isBrief: boolean): Promise<void> {
+  async #draw({ agent, stop }: QueuedStop, isBrief: boolean): Promise<void> {
     const render = this.#render
     const frame = stop.frames[this.#frame]
     const stack = render.stack(stop, this.#frame)
@@ -146,8 +146,8 @@ export class Prompt {
     this.#editor.print([`${this.#isSticky ? CLEAR_SCREEN : ''}${header}`, ...body, ...stack, ...footer])
   }
 
-  async #run(turn: Turn, typed: string): Promise<void> {
-    const { agent, stop } = turn
+  async #run(queued: QueuedStop, typed: string): Promise<void> {
+    const { agent, stop } = queued
     // An empty line repeats a step.
     const line = typed || this.#lastStep
     if (line === undefined) return
@@ -159,19 +159,19 @@ export class Prompt {
       case 'answer': {
         const result = await this.#wait(agent.call('answer', stop.id, this.#frame, code))
         if ('error' in result) this.#printResult(result)
-        else turn.isDone = true
+        else queued.isDone = true
         return
       }
       case 'continue':
       case 'throw':
       case 'retry':
-        return await this.#resume(turn, name === 'retry' ? name : 'continue')
+        return await this.#resume(queued, name === 'retry' ? name : 'continue')
       case 'step':
       case 'next':
       case 'out':
         this.#lastStep = name
         this.#queue.expectStep(agent)
-        return await this.#resume(turn, name)
+        return await this.#resume(queued, name)
       case 'pause':
         return await this.#wait(agent.call('pause'))
       case 'up':
@@ -179,7 +179,7 @@ export class Prompt {
         const frame = this.#frame + (name === 'up' ? 1 : -1)
         if (stop.frames[frame] === undefined) throw new Error(`${stop.actor.name} has no frame further ${name}`)
         this.#frame = frame
-        return await this.#draw(turn, true)
+        return await this.#draw(queued, true)
       }
       case 'where':
         return this.#editor.print(this.#render.stack(stop, this.#frame))
@@ -192,10 +192,10 @@ export class Prompt {
       }
       case 'sticky':
         this.#isSticky = !this.#isSticky
-        return await this.#draw(turn, true)
+        return await this.#draw(queued, true)
       case 'skip':
         if (this.#queue.waiting.length < 2) throw new Error('no other stop is waiting')
-        return this.#queue.postpone(turn)
+        return this.#queue.postpone(queued)
       case 'help':
         return this.#editor.print(HELP)
       case 'quit':
@@ -203,11 +203,11 @@ export class Prompt {
     }
   }
 
-  async #resume(turn: Turn, how: Verdict | Step): Promise<void> {
-    if (turn.stop.kind === 'running') throw new Error("the actor is running; 'quit' leaves")
-    turn.isDone = true
+  async #resume(queued: QueuedStop, how: Verdict | Step): Promise<void> {
+    if (queued.stop.kind === 'running') throw new Error("the actor is running; 'quit' leaves")
+    queued.isDone = true
     // The actor may exit before its agent replies.
-    await this.#wait(turn.agent.call('resume', turn.stop.id, how).catch(() => {}))
+    await this.#wait(queued.agent.call('resume', queued.stop.id, how).catch(() => {}))
   }
 
   async #wait<T>(reply: Promise<T>): Promise<T> {
