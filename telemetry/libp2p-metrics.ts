@@ -22,8 +22,7 @@ export function libp2pMetrics(): Libp2pMetrics {
     (kind: Kind, isGroup: boolean) =>
     (name: string, options: Options = {}): Family => {
       // Each listener of a transport registers the same names.
-      if (!families.has(name)) families.set(name, new Family(name, kind, isGroup, options))
-      return families.get(name)!
+      return families.getOrInsertComputed(name, () => new Family(name, kind, isGroup, options))
     }
   // No part of libp2p that greenroom uses has a histogram or a summary.
   const unreported = () => ({ observe() {}, reset() {}, timer: () => () => {} })

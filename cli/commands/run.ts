@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { statSync } from 'node:fs'
-import { constants } from 'node:os'
 import { resolve } from 'node:path'
+import { convertProcessSignalToExitCode } from 'node:util'
 import { givenStore } from '../durable/given-store.ts'
 import { hasSignals } from '../../node/system/platform.ts'
 import { bundleOptions } from '../kit/bundle-options.ts'
@@ -45,7 +45,7 @@ export async function runProgram(
   try {
     return await new Promise<number>((ended, failed) => {
       child.once('error', failed)
-      child.once('exit', (code, signal) => ended(code ?? 128 + (signal === null ? 0 : constants.signals[signal])))
+      child.once('exit', (code, signal) => ended(code ?? convertProcessSignalToExitCode(signal!)))
     })
   } finally {
     for (const signal of PASSED_ON) process.off(signal, passOn)

@@ -1,6 +1,6 @@
 import { execFile, type PromiseWithChild } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtempDisposable, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -42,7 +42,8 @@ export async function warm({ json }: MembershipOptions['warm']): Promise<void> {
   if (!localInterfaces().has('127.0.0.1')) throw notWarmed('the loopback interface is down')
   const stop = new AbortController()
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stop.abort())
-  const home = await mkdtemp(join(tmpdir(), 'greenroom-warm-'))
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'greenroom-warm-'))
+  const home = folder.path
   const runNode = nodeRunner(home, stop.signal)
   try {
     await runNode(join(dirname(boot), 'link.mjs'))
@@ -50,8 +51,6 @@ export async function warm({ json }: MembershipOptions['warm']): Promise<void> {
     await besideRoot(runNode, join(home, 'sample.mjs'), pathToFileURL(join(dirname(boot), 'index.mjs')).href)
   } catch (error) {
     throw notWarmed((error as { stderr?: string }).stderr?.trim() || String(error))
-  } finally {
-    await rm(home, { recursive: true, force: true, maxRetries: 3 })
   }
   const { node } = process.versions
   if (json === true) await openOutput(true).document({ node })

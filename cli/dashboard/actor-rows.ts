@@ -89,11 +89,16 @@ export function linksOf(model: MeshModel): TreeLink[] {
   for (const { member, rates } of model.actors)
     for (const { root, calls, bytesSent, bytesReceived } of rates?.traffic ?? []) {
       if (model.actor(root) === undefined) continue
-      const end = ends.get(member.root + root) ?? { own: member.root, other: root, calls: 0, sent: 0, received: 0 }
+      const end = ends.getOrInsert(member.root + root, {
+        own: member.root,
+        other: root,
+        calls: 0,
+        sent: 0,
+        received: 0,
+      })
       end.calls += calls
       end.sent += bytesSent
       end.received += bytesReceived
-      ends.set(member.root + root, end)
     }
   const links = new Map<string, TreeLink>()
   for (const { own, other, calls, sent, received } of ends.values()) {

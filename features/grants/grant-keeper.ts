@@ -62,13 +62,11 @@ export class GrantKeeper {
       .filter(([, revocation]) => revocation === undefined || this.#isOwn(revocation.chain))
       // A damaged file does not say when its grant expires.
       .map(([id, revocation]) => [id, revocation?.why ?? '', revocation?.chain.expires ?? LATEST_EXPIRY] as const)
-    const held = store.heldBy(this.#holders).slice(0, MAX_SHOWN_GRANTS)
-    for (const { chain, holder } of held)
-      if (!this.#passedOn.has(chain)) this.#passedOn.set(chain, passOn(chain, holder, this.#tree))
-    await this.#apply(
-      revoked,
-      held.map(({ chain }) => this.#passedOn.get(chain)!),
-    )
+    const held = store
+      .heldBy(this.#holders)
+      .slice(0, MAX_SHOWN_GRANTS)
+      .map(({ chain, holder }) => this.#passedOn.getOrInsertComputed(chain, () => passOn(chain, holder, this.#tree)))
+    await this.#apply(revoked, held)
   }
 
   heldRights(): Right[] {

@@ -95,7 +95,7 @@ export class EventCursor {
     this.#offset = view.at - now
     const expected = new Map<string, number[]>()
     this.#expected = expected
-    for (const { key, at } of this.#yielded) expected.set(key, [...(expected.get(key) ?? []), at])
+    for (const { key, at } of this.#yielded) expected.getOrInsert(key, []).push(at)
     // The former gate may have been behind the new one.
     const since = Math.max(this.#startedAt, heardAt - SAME_EVENT_MS)
     const events: DiscoveryEvent[] = []

@@ -31,9 +31,11 @@ export function orders(): Topic<number> {
 
 /** Uses a service on any host. A replica that refuses is not asked again. */
 export async function use<T>(name: ServiceName, call: (replicas: Service) => Promise<T>): Promise<T> {
-  if (!services.has(name)) services.set(name, service(ownName(name), { where: ({ id }) => !refusing.has(id) }))
+  const replicas = services.getOrInsertComputed(name, () =>
+    service(ownName(name), { where: ({ id }) => !refusing.has(id) }),
+  )
   try {
-    return await call(services.get(name)!)
+    return await call(replicas)
   } catch (error) {
     if (error instanceof RemoteActorError && error.cause instanceof NotGranted) {
       refusing.add(error.origin.id)

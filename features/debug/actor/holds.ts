@@ -53,17 +53,18 @@ export class Holds {
   }
 
   #renew(round: HoldRound): StopHold {
-    const hold =
-      this.#byStop.get(round.stop) ??
-      new StopHold(this.#runtime, round, {
-        callSites: this.#callSites,
-        onClose: () => void this.#byStop.delete(round.stop),
-        onPauseChange: () => {
-          this.#paused = [...this.#byStop.values()].filter(({ isPause }) => isPause)
-          this.#runtime.discovery.setPaused(this.#paused.map(({ actor }) => actor))
-        },
-      })
-    this.#byStop.set(round.stop, hold)
+    const hold = this.#byStop.getOrInsertComputed(
+      round.stop,
+      () =>
+        new StopHold(this.#runtime, round, {
+          callSites: this.#callSites,
+          onClose: () => void this.#byStop.delete(round.stop),
+          onPauseChange: () => {
+            this.#paused = [...this.#byStop.values()].filter(({ isPause }) => isPause)
+            this.#runtime.discovery.setPaused(this.#paused.map(({ actor }) => actor))
+          },
+        }),
+    )
     hold.renew(round)
     return hold
   }

@@ -81,8 +81,7 @@ export class StopHold {
       if (call !== undefined) this.#hold(call)
       for (const around of scope?.lineage() ?? []) {
         this.#hold(around)
-        if (around instanceof Task)
-          served.set(around.peer, (served.get(around.peer) ?? new Set<number>()).add(around.id))
+        if (around instanceof Task) served.getOrInsert(around.peer, new Set()).add(around.id)
       }
     }
     const seconds = (deadline - now()) / 1_000
@@ -120,7 +119,7 @@ export class StopHold {
   }
 
   #hold(owner: object): void {
-    if (!this.#releases.has(owner)) this.#releases.set(owner, hold(owner))
+    this.#releases.getOrInsertComputed(owner, () => hold(owner))
   }
 
   /** @param chained the id of the call that is in the chain of callers @param ids default all calls */

@@ -56,7 +56,7 @@ export class TaskStops {
 
   /** Stores the frames of a throw under the error. A rethrow does not replace them. */
   keep(error: object, kept: KeptFrames): void {
-    if (!this.#kept.has(error)) this.#kept.set(error, kept)
+    this.#kept.getOrInsert(error, kept)
   }
 
   /** Stops the current task until the viewer decides. @param args those of the failed call; none at a breakpoint */

@@ -63,7 +63,7 @@ export class Sources {
   /** Patterns of the scripts that a step from this file passes through. */
   skippedFrom(file: string): string[] {
     const folders = this.#hidden.flatMap((folder) => [folder, pathToFileURL(folder).href])
-    const own = folders.map((folder) => `^${escapeRegExp(folder)}`)
+    const own = folders.map((folder) => `^${RegExp.escape(folder)}`)
     return ['^node:', ...own, ...(file.includes(PACKAGES) ? [] : ['node_modules'])]
   }
 
@@ -85,8 +85,7 @@ export class Sources {
   excerpt({ file, line }: Frame, radius: number): Pick<FrameView, 'source' | 'firstLine'> {
     const firstLine = Math.max(1, line - radius)
     try {
-      const text = this.#texts.get(file) ?? readFileSync(this.#storedFile(file), 'utf8')
-      this.#texts.set(file, text)
+      const text = this.#texts.getOrInsertComputed(file, () => readFileSync(this.#storedFile(file), 'utf8'))
       const lines = text.trimEnd().split(/\r\n|[\r\n\u2028\u2029]/)
       return {
         firstLine,
@@ -99,8 +98,7 @@ export class Sources {
 
   /** `line` and `column` count from 0. */
   #original(name: string, file: string, line: number, column: number): Frame {
-    if (!this.#maps.has(file)) this.#maps.set(file, this.#loadMap(file))
-    const loaded = this.#maps.get(file)
+    const loaded = this.#maps.getOrInsertComputed(file, () => this.#loadMap(file))
     const entry = loaded?.map.findEntry(line, column)
     if (entry === undefined || !('originalSource' in entry) || entry.originalSource === undefined)
       return { name, file: this.#shownFile(file), line: line + 1 }
@@ -144,10 +142,6 @@ export class Sources {
       return undefined
     }
   }
-}
-
-export function escapeRegExp(text: string): string {
-  return text.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&')
 }
 
 function decodeData(type: string, data: string): string {

@@ -4,7 +4,7 @@ import { type InspectorEvent, InspectorSession } from './inspector-session.ts'
 import { Outbox } from './outbox.ts'
 import { type AgentContext, PauseHold } from './pause-hold.ts'
 import { ShippedPaths } from './shipped-paths.ts'
-import { escapeRegExp, Sources } from './sources.ts'
+import { Sources } from './sources.ts'
 
 /** These domains lead to other threads. A client that paused the agent's would cut itself off. */
 const OTHER_THREADS = /^(NodeWorker|Target)\./
@@ -83,7 +83,7 @@ async function breakpointsInStore(paths: ShippedPaths): Promise<(wanted: Breakpo
     const pattern = urlRegex === undefined ? undefined : new RegExp(urlRegex)
     const found = places.filter(({ shown }) => shown.some((one) => one === url || pattern?.test(one)))
     if (found.length === 0) return undefined
-    const patterns = found.flatMap(({ stored }) => stored.map((one) => `^${escapeRegExp(one)}$`))
+    const patterns = found.flatMap(({ stored }) => stored.map((one) => `^${RegExp.escape(one)}$`))
     return { ...position, urlRegex: [...patterns, ...(urlRegex === undefined ? [] : [urlRegex])].join('|') }
   }
 }

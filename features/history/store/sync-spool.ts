@@ -7,16 +7,15 @@ const waiting = new Map<string, Promise<void>>()
 
 /** Flushes all entries written so far to disk. Concurrent callers share one flush. */
 export function syncSpool(directory: string): Promise<void> {
-  let next = waiting.get(directory)
-  if (next === undefined) {
-    next = running.then(async () => {
+  return waiting.getOrInsertComputed(directory, () => {
+    const next = running.then(async () => {
       waiting.delete(directory)
       await sync(directory)
     })
-    waiting.set(directory, next)
+    // Its callers get the error, and the next flush must still run.
     running = next.catch(() => {})
-  }
-  return next
+    return next
+  })
 }
 
 /** Entries move through the files in this order. One that has left both is in the log, which is already flushed. */
