@@ -68,7 +68,10 @@ function inEveryActor(sources: string, extension: string): (file: string) => boo
     join(sources, folder, sep),
   )
   // The other sub-paths join, because the command needs them. This one would bring the laws of `storeContract`.
-  const apart = [...folders, join(sources, `store${extension}`)]
+  const store = join(sources, `store${extension}`)
+  // Few actors need this one, and it imports a package.
+  const decodeText = join(sources, 'node', 'input', `decode-text${extension}`)
+  const apart = [...folders, store, decodeText]
   // Nearly every command observes, and nearly every named root uses the network's features.
   const common = ['observer', 'network'].map((folder) => join(sources, 'features', folder, sep))
   const isApart = (file: string): boolean => apart.some(contains(file)) && !common.some(contains(file))

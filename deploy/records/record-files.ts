@@ -12,7 +12,7 @@ import {
   replacePrivateFile,
   syncDirectory,
 } from '../../node/files/private-files.ts'
-import { decodeText } from '../../node/input/decode-text.ts'
+import { decodeUtf8 } from '../../node/input/decode-utf8.ts'
 import * as shape from '../../node/input/shapes.ts'
 import { isPlain, readyReleasesOf, releasesOf, type StoredRecord } from './deployment.ts'
 import { STORED_RECORD } from './shapes.ts'
@@ -55,7 +55,7 @@ export class RecordFiles {
     if (bytes === undefined) return undefined
     let stored: unknown
     try {
-      stored = JSON.parse(decodeText(bytes, path))
+      stored = JSON.parse(decodeUtf8(bytes, path))
     } catch {
       throw damaged('it is not JSON')
     }

@@ -1,5 +1,5 @@
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
-import { decodeText } from '../../node/input/decode-text.ts'
+import { decodeUtf8 } from '../../node/input/decode-utf8.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { shortageOf } from '../../node/system/shortage.ts'
 import { openBan } from '../records/ban.ts'
@@ -17,7 +17,7 @@ export async function readLedger(path: string, mesh: string): Promise<Ledger | u
   const bytes = await readPrivateFile(path, MAX_LEDGER_FILE_BYTES, { holdsMeshSecret: true })
   if (bytes === undefined) return undefined
   try {
-    return new Ledger(mesh, contentOf(JSON.parse(decodeText(bytes, path)), mesh))
+    return new Ledger(mesh, contentOf(JSON.parse(decodeUtf8(bytes, path)), mesh))
   } catch (cause) {
     throw new GreenroomError(
       'RENDEZVOUS_UNUSABLE',

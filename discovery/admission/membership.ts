@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { GreenroomError } from '../../node/errors/errors.ts'
-import { decodeText } from '../../node/input/decode-text.ts'
+import { decodeUtf8 } from '../../node/input/decode-utf8.ts'
 import type { MeshPaths } from './mesh-paths.ts'
 import {
   clearTemporaryFiles,
@@ -68,7 +68,7 @@ export async function saveMembership(paths: MeshPaths, membership: Membership): 
 export async function storedGuestInvitation(paths: MeshPaths): Promise<string | undefined> {
   if (!existsSync(paths.guest) || existsSync(paths.membership)) return undefined
   const bytes = await readPrivateFile(paths.guest, MAX_MEMBERSHIP_BYTES)
-  const text = bytes && decodeText(bytes, paths.guest)
+  const text = bytes && decodeUtf8(bytes, paths.guest)
   if (text === undefined || isGuestInvitation(text)) return text
   throw new GreenroomError('RENDEZVOUS_UNUSABLE', `${paths.guest} is damaged: run 'greenroom join <invitation>' again`)
 }
@@ -129,7 +129,7 @@ const membershipShape = v.object({
 
 function decode(bytes: Uint8Array): Membership | undefined {
   try {
-    return v.tryRead(membershipShape, JSON.parse(decodeText(bytes, 'the membership')))
+    return v.tryRead(membershipShape, JSON.parse(decodeUtf8(bytes, 'the membership')))
   } catch {
     return undefined
   }

@@ -2,7 +2,6 @@ import { constants } from 'node:fs'
 import { access, lstat, readFile, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
-import { decodeLoosely } from '../../node/input/decode-text.ts'
 import { readEnv } from '../../node/input/environment.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { isOwn, othersMay } from '../../node/system/platform.ts'
@@ -27,7 +26,7 @@ export async function readRuntimeSecret(directory: string): Promise<Uint8Array |
   const path = join(directory, 'secret')
   if ((await kindOf(path)) === 'mounted') return await readMounted(path)
   const bytes = await readPrivateFile(path, MAX_SECRET_FILE_BYTES, { holdsMeshSecret: true })
-  return bytes === undefined ? undefined : decode(bytes, path)
+  return bytes === undefined ? undefined : await decode(bytes, path)
 }
 
 /** Writes the `secret` in a runtime folder if there is none. */
@@ -71,15 +70,26 @@ export async function readMounted(path: string): Promise<Uint8Array> {
       `other users can change the secret file ${path}: make this user or root its owner, and run chmod go-w ${path}`,
     )
   }
-  return decode(await readFile(path).catch(unreadable), path)
+  return await decode(await readFile(path).catch(unreadable), path)
 }
 
-function decode(bytes: Uint8Array, path: string): Uint8Array {
+async function decode(bytes: Uint8Array, path: string): Promise<Uint8Array> {
   if (bytes.length === SECRET_BYTES) return new Uint8Array(bytes)
-  const text = unquote(decodeLoosely(bytes))
+  const text = unquote(await asText(bytes, path))
   if (/^[0-9a-f]{64}$/i.test(text)) return new Uint8Array(Buffer.from(text, 'hex'))
   if (/^[\w+/-]{43}=?$/.test(text)) return new Uint8Array(Buffer.from(text, 'base64'))
   throw notASecret(path, `has ${bytes.length} bytes instead of ${SECRET_BYTES}`)
+}
+
+async function asText(bytes: Uint8Array, path: string): Promise<string> {
+  const { decodeText } = await import('../../node/input/decode-text.ts')
+  try {
+    return decodeText(bytes, path)
+  } catch {
+    // That error would be wrong for raw bytes of the wrong length.
+    const asRaw = `has ${bytes.length} bytes instead of ${SECRET_BYTES}`
+    throw notASecret(path, `${asRaw}, and is not text in UTF-8, or in UTF-16 with a byte order mark`)
+  }
 }
 
 function notASecret(path: string, problem: string): GreenroomError {

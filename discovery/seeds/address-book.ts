@@ -1,5 +1,5 @@
 import { describeError } from '../../node/errors/errors.ts'
-import { decodeText } from '../../node/input/decode-text.ts'
+import { decodeUtf8 } from '../../node/input/decode-utf8.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { ipOf } from '../../node/network/connections/local-interfaces.ts'
 import { isExternalAddress, isRelayed } from '../../node/network/connections/multiaddrs.ts'
@@ -174,7 +174,7 @@ function firstOfEach(roots: readonly KeptRoot[], keyOf: (root: KeptRoot) => stri
 export async function readAddressBook(path: string): Promise<KeptRoot[]> {
   try {
     const bytes = await readPrivateFile(path, MAX_ADDRESS_BOOK_BYTES)
-    const roots: unknown = bytes === undefined ? [] : JSON.parse(decodeText(bytes, 'the address book'))
+    const roots: unknown = bytes === undefined ? [] : JSON.parse(decodeUtf8(bytes, 'the address book'))
     return Array.isArray(roots) ? roots.flatMap((root) => v.tryRead(keptRoot, root) ?? []).slice(0, MAX_KEPT_ROOTS) : []
   } catch (error) {
     areaLog('discovery').warn(`${path} cannot be read: ${describeError(error)}`)

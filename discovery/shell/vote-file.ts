@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto'
 import { mkdir, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
-import { decodeLoosely } from '../../node/input/decode-text.ts'
 import { stateDirectory, userDirectory } from '../../node/system/platform.ts'
 import { MAX_ELECTORS, type PersistedVotes } from '../core/state/quorum.ts'
 import { MAX_TERM_OFFSET } from '../core/state/term-offset.ts'
@@ -128,7 +127,7 @@ const votesShape = v.object({
 })
 
 function decode(bytes: Uint8Array, name: string, path: string): PersistedVotes {
-  const [body = '', sum, end] = decodeLoosely(bytes).split(/\r?\n/)
+  const [body = '', sum, end] = new TextDecoder().decode(bytes).split(/\r?\n/)
   if (sum !== checksum(body) || end !== '') throw corrupt(path, name, 'its checksum is wrong')
   const stored = JSON.parse(body) as Record<string, unknown>
   const { version, elector } = stored

@@ -13,7 +13,7 @@ import {
 import { lockForProcess, lockHolder, type ProcessLock } from '../../node/files/process-lock.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
-import { decodeText } from '../../node/input/decode-text.ts'
+import { decodeUtf8 } from '../../node/input/decode-utf8.ts'
 import { type Identity, openIdentity } from '../../node/network/security/identity.ts'
 import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
 import * as v from '../../node/input/shapes.ts'
@@ -189,7 +189,7 @@ async function readJson<T>(path: string, isValid: (value: T) => boolean, cure: s
   const bytes = await readPrivateFile(path, MAX_FILE_BYTES)
   if (bytes === undefined) return undefined
   try {
-    const value = JSON.parse(decodeText(bytes, path)) as T
+    const value = JSON.parse(decodeUtf8(bytes, path)) as T
     if (isValid(value)) return value
   } catch {
     // Reported below.

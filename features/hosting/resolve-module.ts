@@ -3,7 +3,6 @@ import { createRequire } from 'node:module'
 import { basename, dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { decodeLoosely } from '../../node/input/decode-text.ts'
 import { splitList } from '../../node/input/unquote.ts'
 import { shortageOf } from '../../node/system/shortage.ts'
 import { packageAround } from '../../rpc/functions/package-path.ts'
@@ -118,7 +117,7 @@ function readManifest(file: string): Manifest {
 
 function readText(file: string): string {
   try {
-    return decodeLoosely(readFileSync(file))
+    return new TextDecoder().decode(readFileSync(file))
   } catch (error) {
     // That does not say that the file is missing.
     if (shortageOf(error) !== undefined) throw error

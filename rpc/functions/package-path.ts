@@ -2,7 +2,6 @@ import { readFileSync } from 'node:fs'
 import { dirname, join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { decodeLoosely } from '../../node/input/decode-text.ts'
 import { shortageOf } from '../../node/system/shortage.ts'
 
 /** A module's location, valid on any host that has its package. */
@@ -27,7 +26,8 @@ export function packageAround(
 ): { readonly folder: string; readonly name: string | undefined } | undefined {
   for (let folder = from; ; folder = dirname(folder)) {
     const bytes = readText(join(folder, 'package.json'))
-    if (bytes !== undefined) return { folder, name: (JSON.parse(decodeLoosely(bytes)) as { name?: string }).name }
+    if (bytes !== undefined)
+      return { folder, name: (JSON.parse(new TextDecoder().decode(bytes)) as { name?: string }).name }
     if (dirname(folder) === folder) return undefined
   }
 }

@@ -3,7 +3,6 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Argument, CommandUnknownOpts, Option } from 'commander'
 import { CommandError, EXIT } from '../command-error.ts'
 import { chooseSpelling } from './choices.ts'
-import { readInput } from './read-input.ts'
 import { readWords } from './read-option.ts'
 
 type Parser = (text: string, before: unknown) => unknown
@@ -57,6 +56,8 @@ export async function readDashes(command: CommandUnknownOpts): Promise<void> {
     if (!TEXTS.test(usage) || ![value].flat().includes('-')) return value
     if (isRead) throw wrongUsage("only one value can be read from standard input: give '-' once")
     isRead = true
+    // Imported here, so that `--help` does not load the decoder's package.
+    const { readInput } = await import('./read-input.ts')
     const text = (await readInput()).trim()
     // An empty list would mean all actors.
     if (text === '') throw wrongUsage(`the standard input is empty, but '-' reads ${usage} from it`)

@@ -1,9 +1,8 @@
-import { decodeLoosely, decodeText, encodingOf } from '../../../node/input/decode-text.ts'
+import { decodeLoosely, decodeText, PieceDecoder } from '../../../node/input/decode-text.ts'
 import { findInvitation, invitationLine, isInvitation } from '../../../node/input/find-invitation.ts'
 import { unquote } from '../../../node/input/unquote.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { currentIo } from '../io.ts'
-import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { parseJson } from './parse-json.ts'
 
 /** What a command reads from standard input. @limit Tests and the command */
@@ -19,7 +18,7 @@ const SOURCE = 'the standard input'
  * All of the standard input.
  *
  * @throws CommandError `INPUT_TOO_LARGE`
- * @throws InvalidArgument when it is neither UTF-8 nor UTF-16
+ * @throws InvalidArgument unless it is UTF-8, or UTF-16 with a byte order mark
  */
 export async function readInput(): Promise<string> {
   return decodeText(Buffer.concat(await Array.fromAsync(chunks(MAX_INPUT_BYTES))), SOURCE)
@@ -29,19 +28,19 @@ export async function readInput(): Promise<string> {
  * The invitation on the standard input, unwrapped; without one, the first line that is not empty. The input need not end.
  *
  * @throws CommandError `INPUT_TOO_LARGE`
+ * @throws InvalidArgument if it has no invitation, and is in an encoding that {@link readInput} refuses
  */
 export async function readInputLine(): Promise<string> {
   const { stdin, stderr } = currentIo()
   if (stdin.isTTY) stderr.write('paste the invitation and press Enter: ')
   const pieces: Buffer[] = []
   const idle = new Error('no further line came')
-  let text = ''
   let timer: NodeJS.Timeout | undefined
   try {
     for await (const piece of chunks(MAX_INPUT_LINE_BYTES)) {
       clearTimeout(timer)
       pieces.push(piece)
-      text = decodeLoosely(Buffer.concat(pieces))
+      const text = decodeLoosely(Buffer.concat(pieces))
       const body = findInvitation(text)
       if (body !== undefined) return invitationLine(body)
       if (text.trimStart().includes('\n')) timer = setTimeout(() => stdin.destroy(idle), NEXT_LINE_MS)
@@ -51,7 +50,7 @@ export async function readInputLine(): Promise<string> {
   } finally {
     clearTimeout(timer)
   }
-  const lines = text.trim().split('\n')
+  const lines = decodeText(Buffer.concat(pieces), SOURCE).trim().split('\n')
   return unquote(lines.find(isInvitation) ?? lines[0]!)
 }
 
@@ -66,30 +65,24 @@ async function* chunks(most: number): AsyncGenerator<Buffer> {
 }
 
 const LINE_FEED = 0x0a
+const UTF_16_MARK_BYTES = 2
 
 /**
- * Yields the lines of UTF-8 or UTF-16 text as they arrive, without their line ends (LF or CRLF).
+ * Yields the lines of a text as they arrive, without their line ends (LF or CRLF).
  *
  * @throws CommandError `INPUT_TOO_LARGE` at a line of more than `maxLength` characters
- * @throws InvalidArgument at a line in another encoding
+ * @throws InvalidArgument at a line in an encoding that {@link readInput} refuses
  */
 export async function* readLines(input: AsyncIterable<Buffer>, maxLength: number): AsyncGenerator<string> {
-  let decoder: InstanceType<typeof TextDecoder> | undefined
+  let decoder: PieceDecoder | undefined
   let rest = ''
   let number = 1
-  const decode = (bytes: Buffer, stream: boolean): string => {
-    try {
-      decoder ??= new TextDecoder(encodingOf(bytes), { fatal: true })
-      return decoder.decode(bytes, { stream })
-    } catch (cause) {
-      throw new InvalidArgument(`line ${number} is not valid UTF-8 or UTF-16 text: convert it to UTF-8`, { cause })
-    }
-  }
-  for await (const chunk of input) {
+  for await (const chunk of withWholeMark(input)) {
+    decoder ??= new PieceDecoder(chunk)
     // Decode line by line, so that all lines before a bad one are yielded.
     for (let start = 0; start < chunk.length;) {
       const end = chunk.indexOf(LINE_FEED, start) + 1 || chunk.length
-      const lines = (rest + decode(chunk.subarray(start, end), true)).split(/\r?\n/)
+      const lines = (rest + decoder.decode(chunk.subarray(start, end), `line ${number}`, true)).split(/\r?\n/)
       rest = lines.pop()!
       for (const line of lines) yield line
       number += lines.length
@@ -98,8 +91,21 @@ export async function* readLines(input: AsyncIterable<Buffer>, maxLength: number
     if (rest.length > maxLength)
       throw new CommandError('INPUT_TOO_LARGE', EXIT.usage, `line ${number} is longer than ${maxLength} characters`)
   }
-  rest += decode(Buffer.alloc(0), false)
+  rest += decoder?.decode(Buffer.alloc(0), `line ${number}`) ?? ''
   if (rest !== '') yield rest
+}
+
+/** Joins the first chunks until a byte order mark fits into them. */
+async function* withWholeMark(input: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let start = Buffer.alloc(0)
+  for await (const chunk of input) {
+    if (start.length >= UTF_16_MARK_BYTES) yield chunk
+    else {
+      start = Buffer.concat([start, chunk])
+      if (start.length >= UTF_16_MARK_BYTES) yield start
+    }
+  }
+  if (start.length < UTF_16_MARK_BYTES) yield start
 }
 
 /** The texts of a call's arguments; `-` takes one from the standard input. */

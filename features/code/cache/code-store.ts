@@ -11,7 +11,6 @@ import {
   syncDirectory,
 } from '../../../node/files/private-files.ts'
 import { lockForProcess, type ProcessLock } from '../../../node/files/process-lock.ts'
-import { decodeLoosely } from '../../../node/input/decode-text.ts'
 import { packageAround } from '../../../rpc/functions/package-path.ts'
 import { prepareChildEntry } from '../../../nursery/process/child-entry.ts'
 import type { CodeOffer } from '../builtins.ts'
@@ -274,7 +273,7 @@ export class CodeStore {
 async function checkFormat(folder: string): Promise<void> {
   const file = join(folder, 'format')
   const bytes = await readFile(file).catch(() => readOrCreate(file, () => Buffer.from(`${STORE_FORMAT}\n`), 1_024))
-  const format = Number(decodeLoosely(bytes))
+  const format = Number(new TextDecoder().decode(bytes))
   if (format > STORE_FORMAT)
     throw unusable(`the code cache ${folder} has format ${format}, which is too new: upgrade greenroom`)
   if (format !== STORE_FORMAT) throw unusable(`${file} is damaged: move ${folder} aside, and ship or deploy again`)

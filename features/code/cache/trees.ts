@@ -1,7 +1,6 @@
 // Builds and checks a manifest's tree. Only the store's thread runs this, because it blocks.
 import fs from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
-import { decodeLoosely } from '../../../node/input/decode-text.ts'
 import type { EncodedManifest, HostPackage } from '../format/manifest.ts'
 import { foldersOf, refusal } from '../format/read-manifest.ts'
 import { manifestFile, treeFolder } from './layout.ts'
@@ -84,7 +83,7 @@ function findHostPackage(directory: string, { name, version }: HostPackage): str
     const folder = join(above, 'node_modules', name)
     const file = join(folder, 'package.json')
     if (fs.existsSync(file)) {
-      const found = (JSON.parse(decodeLoosely(fs.readFileSync(file))) as { version?: string }).version
+      const found = (JSON.parse(new TextDecoder().decode(fs.readFileSync(file))) as { version?: string }).version
       if (found === version) return folder
       throw refusal(`hostPackages needs ${name} ${version}, but the host has ${found}: ${cure}`)
     }

@@ -4,7 +4,6 @@ import { readFileSync, realpathSync, statSync, type Stats } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { decodeLoosely } from '../../../node/input/decode-text.ts'
 import type { Import } from './find-imports.ts'
 
 /** A package.json. Its fields are whatever the file holds. */
@@ -254,7 +253,7 @@ function fileIn(folder: string, target: string | undefined): string | undefined 
 }
 
 function readPackage(file: string): PackageJson | undefined {
-  return isFile(file) ? (parseObject(decodeLoosely(readFileSync(file))) ?? UNREADABLE) : undefined
+  return isFile(file) ? (parseObject(new TextDecoder().decode(readFileSync(file))) ?? UNREADABLE) : undefined
 }
 
 /** The target of a key in `exports` or `imports`. Of the patterns that match, the longest prefix wins. */

@@ -55,7 +55,7 @@ test('subscribe counts lost messages on standard error, and then fails', async (
 test('lines are read from UTF-8 and UTF-16 in chunks of any size', async () => {
   const text = '\ufeffé\r\n\n上☕\nend'
   for (const bytes of [Buffer.from(text), Buffer.from(text, 'utf16le'), Buffer.from(text, 'utf16le').swap16()])
-    for (let at = 2; at < bytes.length; at++) {
+    for (let at = 1; at < bytes.length; at++) {
       const lines = readLines(Readable.from([bytes.subarray(0, at), bytes.subarray(at)]), 10)
       expect(await Array.fromAsync(lines)).toEqual(['é', '', '上☕', 'end'])
     }
@@ -63,6 +63,7 @@ test('lines are read from UTF-8 and UTF-16 in chunks of any size', async () => {
 
 test.each([
   ['ok\ncafé\n', 'line 2 is not valid UTF-8'],
+  ['ok\nn\0o\0\n', 'line 2 has zero bytes, like UTF-16 without a byte order mark: save it'],
   ['ok\nmuch too long', 'line 2 is longer than 10'],
 ])('a bad line is named after the good ones are read: %j', async (text, message) => {
   const lines = readLines(Readable.from([Buffer.from(text, 'latin1')]), 10)

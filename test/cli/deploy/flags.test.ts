@@ -27,6 +27,16 @@ test.each([
 })
 
 test.each([
+  ['utf16le', 'has zero bytes, like UTF-16 without a byte order mark', 'A=1'],
+  ['latin1', 'is not valid UTF-8', 'A=é'],
+] as const)('an env file in %s is refused with the cure', async (encoding, problem, text) => {
+  const file = join(directory.path, 'prod.env')
+  writeFileSync(file, text, encoding)
+  const { stderr } = await command(2, 'deploy', new Site(directory.path, 1).write('one'), '--env-file', file)
+  expect(stderr).toMatch(new RegExp(`prod.env ${problem}.*: save it with the encoding UTF-8`))
+})
+
+test.each([
   ['A=#k9Tq', 1],
   ['A= # none yet', 0],
   ['A="#k9Tq"', 0],

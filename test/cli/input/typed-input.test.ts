@@ -117,6 +117,11 @@ describe('an invitation', () => {
     expect(await read).toBe(line)
   })
 
+  test('is refused in UTF-16 without a byte order mark', async () => {
+    vi.spyOn(process, 'stdin', 'get').mockReturnValue(new PassThrough().end(line, 'utf16le') as never)
+    await expect(readInputLine()).rejects.toThrow('like UTF-16 without a byte order mark: save it')
+  })
+
   test('is hidden from the command line, unlike a host named greenroom', () => {
     expect(withoutInvitations([`"${line}"`, `--join='${line}'`, 'greenroom:4001'])).toEqual([
       '-',

@@ -144,6 +144,17 @@ describe('the secret', () => {
     await Promise.all(programs.map((program) => program.end('SIGTERM')))
   })
 
+  test('may be text in UTF-16, but only with a byte order mark', async () => {
+    const hex = 'c0ffee42'.repeat(8)
+    const file = join(runtimeDir, 'given-secret')
+    vi.stubEnv('GREENROOM_SECRET_FILE', file)
+    await writeFile(file, `${hex}\r\n`, { encoding: 'utf16le', mode: 0o600 })
+    await expect(open()).rejects.toThrow(/is not text in UTF-8, or in UTF-16 with a byte order mark: put the mesh's/)
+    await writeFile(file, `\uFEFF${hex}\r\n`, 'utf16le')
+    const { directory } = await open()
+    expect(await readFile(join(directory, 'secret'), 'hex')).toBe(hex)
+  })
+
   test('of a wrong length, or readable by others, is an error that says what to do', async () => {
     const { directory } = await open()
     const file = join(directory, 'secret')

@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterEach, expect, test, vi } from 'vitest'
 import { claim, currentActor, expose, findActors, groupMembers, NameTaken, waitForActor } from '../../../index.ts'
-import { decodeText } from '../../../node/input/decode-text.ts'
 import { readEnvSwitch } from '../../../node/input/environment.ts'
 import { splitList } from '../../../node/input/unquote.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
@@ -13,12 +12,6 @@ import { openTestMesh } from '../../../testing/index.ts'
 afterEach(() => {
   vi.unstubAllEnvs()
   vi.restoreAllMocks()
-})
-
-test.each(['', '\uFEFF'])('UTF-8 and both UTF-16 byte orders are decoded, with the mark %j', (mark) => {
-  const text = '"año 🎭"\r\n'
-  const wide = (): Buffer => Buffer.from(mark + text, 'utf16le')
-  for (const bytes of [Buffer.from(mark + text), wide(), wide().swap16()]) expect(decodeText(bytes, 'it')).toBe(text)
 })
 
 test.each(['a,b', '"a, b"\r', `"a", "b",`, '“a”\r\n‘b’'])('the list %j has two entries', (text) => {
