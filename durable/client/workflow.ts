@@ -27,7 +27,7 @@ import { offerToCheck } from '../workflow/check/trial-channel.ts'
 import { runForUser, viewChoices } from '../workflow/format/for-users.ts'
 import { MESSAGE_NAMES } from '../workflow/format/messages.ts'
 import { fieldsWith, lacksArguments, withArguments } from '../workflow/format/run-fields.ts'
-import { newRun, type Run, RUN_VERSION, versionOf } from '../workflow/format/run.ts'
+import { newRun, type Run, RUN_VERSION } from '../workflow/format/run.ts'
 import { fieldsOf, showRun } from '../workflow/format/show-run.ts'
 import { checkKindName, exposeKind, handleOf } from './expose-kind.ts'
 import { entityClients } from './feature.ts'
@@ -144,8 +144,7 @@ function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind 
     viewChoices: (shown, user, tag) => viewChoices(kind, shown as RunState, user, tag),
     pack: packTree,
     packedInitial: packTree(newRun()),
-    newestVersion: RUN_VERSION,
-    versionOf: (state) => versionOf(state as Run),
+    version: RUN_VERSION,
     lacksArguments: (state) => definition.fields !== undefined && lacksArguments(state),
     withArguments: async (state, path, store) => await withArguments(state as Run, path, store),
   }

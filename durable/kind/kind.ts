@@ -38,12 +38,11 @@ interface Migration {
   readonly args: ReadonlyMap<unknown, (...old: unknown[]) => unknown>
 }
 
-/** How a kind's states are stored. An entity's version counts its migrations, and a run's follows from its state. */
+/** How a kind's states are stored. An entity's version counts its migrations. */
 interface StateFormat {
   readonly pack: (state: unknown) => string
-  readonly versionOf: (state: unknown) => number
-  /** This code refuses rows with a higher version. */
-  readonly newestVersion: number
+  /** This code writes this version, and refuses rows with a higher one. */
+  readonly version: number
 }
 
 /** How the rows of runs differ from those of entities. */
@@ -173,7 +172,7 @@ export class Kind {
 }
 
 function entityFormat(version: number): StateFormat {
-  return { pack: (state) => pack(state, 'state'), versionOf: () => version, newestVersion: version }
+  return { pack: (state) => pack(state, 'state'), version }
 }
 
 /** The key under which a handle has its {@link Kind}. */

@@ -270,7 +270,7 @@ export class Transaction implements Self<unknown> {
     if (fired !== undefined && !timers.has(fired.name)) timers.set(fired.name, undefined)
     // The row's revision fences its timers too, so a timer needs a row.
     const needsRow = this.#hasRow || !isSame || timers.values().some((timer) => timer !== undefined)
-    const version = this.#kind.stateFormat.versionOf(this.state)
+    const { version } = this.#kind.stateFormat
     const fields = needsRow ? this.#fieldsToCommit(path) : undefined
     this.#starts?.onReturned()
     return {
@@ -398,7 +398,7 @@ export function shownStateOf(kind: Kind, row: Omit<Row, 'rev'>): unknown {
 }
 
 export function refuseNewer(kind: Kind, path: string, version: number): Refusal | undefined {
-  if (version <= kind.stateFormat.newestVersion) return undefined
+  if (version <= kind.stateFormat.version) return undefined
   const versions = `has version ${version}, but this code has migrations up to ${kind.migrations.length}`
   return { code: 'STATE_TOO_NEW', message: `the state of ${JSON.stringify(path)} ${versions}: run the newer code` }
 }

@@ -12,7 +12,7 @@ import { advance, requeue, showLongStep } from './row/operations.ts'
 import { RunRow } from './row/run-row.ts'
 import { isDelayed, isOpen } from './format/run.ts'
 import type { RunHost, WorkflowRow } from './row/workflow-row.ts'
-import * as oldRelease from './queue/old-release.ts'
+import * as migration from './queue/migrate-tenants.ts'
 import * as queue from './row/queue-row.ts'
 import * as slots from './row/slots.ts'
 import * as recovery from './row/recovery.ts'
@@ -50,7 +50,8 @@ const OF_RUNS: Handlers<RunRow, RunMessages> = {
   $requeue: requeue,
   $take: slots.take,
   $revoke: slots.revoke,
-  $slot: slots.refuseOldSlot,
+  $migrateRun: migration.migrateRun,
+  $slot: migration.dropSend,
 }
 
 const OF_QUEUES: Handlers<queue.QueueRow, QueueMessages> = {
@@ -58,12 +59,11 @@ const OF_QUEUES: Handlers<queue.QueueRow, QueueMessages> = {
   $storeWindow: queue.storeWindow,
   $pause: queue.pause,
   $resume: queue.resume,
-  $fence: oldRelease.fenceTenant,
-  $unfence: oldRelease.unfenceTenant,
-  $release: oldRelease.freeSlot,
-  $enqueue: oldRelease.reportTenant,
-  $readHead: oldRelease.reportTenant,
-  $timer: oldRelease.reportTenant,
+  $release: queue.release,
+  $migrateTenant: migration.migrateTenant,
+  $timer: migration.expireTenant,
+  $enqueue: migration.dropSend,
+  $readHead: migration.dropSend,
 }
 
 /** A message as it arrives, from a caller or from the store. */

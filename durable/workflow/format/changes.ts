@@ -36,10 +36,9 @@ export function predates(run: Run, oldName: string): boolean {
   return run.oldNames?.includes(oldName) !== true
 }
 
-/** Lets a signal end a wait that has begun under the signal's former name. Returns whether it has changed the wait. */
-export function awaitNewName({ formerNames }: Definition, run: Run, name: string): boolean {
+/** Lets a signal end a wait that has begun under the signal's former name. */
+export function awaitNewName({ formerNames }: Definition, run: Run, name: string): void {
   const awaited = awaitedNames(run.wait)
-  if (awaited.includes(name) || formerNames.get(name)?.some((old) => awaited.includes(old)) !== true) return false
+  if (awaited.includes(name) || formerNames.get(name)?.some((old) => awaited.includes(old)) !== true) return
   run.wait = { ...run.wait!, names: [...awaited, name] }
-  return true
 }

@@ -7,7 +7,7 @@ import type { InboxRequest } from './read-request.ts'
 import type { Advance, Assignment, Fence } from './operation-types.ts'
 import type { TokenGrant } from './slot-request.ts'
 import type { Placement } from './placement.ts'
-import type { OldQueue, OldRequest, SpentToken, StoredWindow } from './queue-state.ts'
+import type { SpentToken, StoredWindow } from './queue-state.ts'
 import type { ChildRetry, RetryAnswer, RetryRequest } from './retry-types.ts'
 import type { LongStep, OpenNursery } from './run.ts'
 
@@ -23,7 +23,7 @@ export interface RunMessages extends RunRequests {
   $tell: (runId: string, nursery: OpenNursery, how: StopMode, reason: Cancel, skipped: number) => Promise<void>
   /** From the run itself, at its end: starts its successor. */
   $succeed: () => Promise<void>
-  /** From a child: reports its end, and the workflows of its descendants. Release 0.5.0 sends no `endedAt`. */
+  /** From a child: reports its end, and the workflows of its descendants. A stored send may lack `endedAt`. */
   $childEnded: (
     parent: Parent,
     status: EndedStatus,
@@ -59,8 +59,10 @@ export interface RunMessages extends RunRequests {
   $take: (id: string, grant: TokenGrant, placement?: Placement) => 'taken' | 'gone' | 'unplaced'
   /** From a dispatcher or a full replica: replaces a request unless it has taken its slot. Returns whether it has done so. */
   $revoke: (id: string) => boolean
-  /** From a queue of release 0.5.0: grants a slot. */
-  $slot: (tenant: string, id: string) => void
+  /** From a dispatcher. See queue/migrate-tenants.ts. */
+  $migrateRun: () => void
+  /** Nothing sends this, but a store may have it. */
+  $slot: () => void
   $timer: () => void
 }
 
@@ -71,15 +73,14 @@ export interface QueueMessages {
   /** From any replica, for the row of the pauses. */
   $pause: (tenant: string | undefined) => void
   $resume: (tenant: string | undefined) => void
-  /** From a dispatcher, for a tenant's row. */
-  $fence: (id: string) => OldQueue | undefined
-  $unfence: (id: string) => void
-  /** From an erase, or from a run that release 0.5.0 has queued: returns a slot, or takes a request back. */
+  /** From an erase, for the key of the run's tenant: returns a slot, or takes a request back. */
   $release: (id: string) => void
-  /** From release 0.5.0, for a tenant's row. */
-  $enqueue: (request: OldRequest) => void
-  $readHead: () => void
+  /** From a dispatcher, for a tenant's row. See queue/migrate-tenants.ts. */
+  $migrateTenant: () => SpentToken[]
   $timer: () => void
+  /** Nothing sends these two, but a store may have them. */
+  $enqueue: () => void
+  $readHead: () => void
 }
 
 type Messages = RunMessages & QueueMessages
@@ -110,13 +111,13 @@ export const MESSAGE_NAMES = [
   '$requeue',
   '$take',
   '$revoke',
+  '$migrateRun',
   '$slot',
   '$claimWindow',
   '$storeWindow',
   '$pause',
   '$resume',
-  '$fence',
-  '$unfence',
+  '$migrateTenant',
   '$enqueue',
   '$release',
   '$readHead',

@@ -15,7 +15,7 @@ export interface StoredWindow {
   /** The random id of the dispatcher that may write this row. */
   readonly epoch: string
   readonly entries: readonly PendingGrant[]
-  /** The key of the tenant that has had the last turn. Release 0.6.0 stores none. */
+  /** The key of the tenant that has had the last turn. */
   readonly lastTenant?: string | undefined
   /** The random id of the dispatcher's last scan for the runs of rivals. While it changes, they do not take over. */
   readonly scan?: string | undefined
@@ -30,23 +30,20 @@ export interface StoredPauses {
   readonly tenants: readonly string[]
 }
 
-/** The fields of a tenant's queue of release 0.5.0 that this release reads. */
-export interface OldQueue {
-  /** The granted slots. */
-  holders: (readonly [key: string, id: string])[]
+/** What is read of a tenant's row. Nothing makes such a row: see queue/migrate-tenants.ts. */
+interface StoredTenantQueue {
+  /** The granted slots. The last release needs this field. */
+  readonly holders: readonly unknown[]
   /** The spent tokens. `at` is in milliseconds since 1970. */
   readonly begun: readonly (readonly [at: number, count: number])[]
 }
-
-/** The argument of `$enqueue`, which only release 0.5.0 sends. */
-export type OldRequest = readonly [key: string, id: string, ticket: number, isNew: boolean]
 
 /** A row of a queue. It also has the unused fields of a `new` run, because a kind has only one initial state. */
 export interface QueueState {
   readonly greenroomRun: 1
   window?: StoredWindow
   pauses?: StoredPauses | undefined
-  /** `fence` and `queue` are in a tenant's row. See queue/old-release.ts. */
-  fence?: string
-  queue?: OldQueue
+  queue?: StoredTenantQueue
+  /** Set in a tenant's row that stays only for its tokens. */
+  isMigrated?: true
 }

@@ -10,7 +10,7 @@ import { isSameReplica, type ReplicaId } from '../../routing/replica-id.ts'
 /** Stands for the whole run among the scopes of an operation. The other scopes are the ids of nurseries. */
 export const RUN_SCOPE = ''
 
-/** The newest version of a row. */
+/** The version of every row that is written. A stored row with version 0 has the same format. */
 export const RUN_VERSION = 1
 
 export type Outcome = { readonly value: unknown } | { readonly error: unknown }
@@ -126,8 +126,6 @@ interface Identity {
   readonly greenroomRun: 1
   /** Random, and empty before the start. It tells a run from an earlier one with the same key, and from its earlier rounds. */
   id: string
-  /** Set once the run has used a feature that release 0.5.0 would misread. See {@link versionOf}. */
-  version?: typeof RUN_VERSION
   /** The encoded arguments, if the workflow has `fields` and they are small. */
   args?: Uint8Array
   /** When the run was started, in microseconds since 1970. "Ticket" is the stored name for such a time. */
@@ -179,7 +177,7 @@ interface Queueing {
   placedBy?: string | undefined
   /** If set, the queue sorts the run by this instead of `ticket`. */
   order?: StartOrder | undefined
-  /** Set while a dispatcher has the run's slot or request, rather than a queue of release 0.5.0. */
+  /** Set while the run has a slot or a request from a dispatcher. The index then sorts it by `priority` and `order`. */
   isDispatched?: boolean
   /** Whether the run has counted against the rate limits. */
   isCounted?: boolean
@@ -206,8 +204,6 @@ interface JournalSummary {
   /** A hash of the names of the finished operations, without repeats. A release on trial replays runs of each shape. */
   shape: number
   lastStep?: string | undefined
-  /** The id of the last operation, if that was a failed step. Only release 0.5.0 reads this field. */
-  failedStep?: string | undefined
   /** The workflows of the run's known descendants, in which an erase looks for them. */
   workflows: string[]
 }
@@ -217,7 +213,7 @@ interface Position {
   cancel?: Cancel | undefined
   /** The commits that have ended in a cancel since the last nursery was opened. */
   cancelsThrown?: number
-  /** The user's file and line at which the function last threw. It is kept out of `outcome`, which release 0.5.0 shows to users. */
+  /** The user's file and line at which the function last threw. It is kept out of `outcome`, which users may see. */
   place?: string | undefined
   nurseries: OpenNursery[]
   /** The operation that the run waits for. It stays after the run has woken, until a driver ends the operation. */
@@ -295,11 +291,6 @@ export function asRun(state: unknown): Run {
   throw new InvalidArgument(
     "this key holds an entity's state, and not a run: give the workflow another name than the kind",
   )
-}
-
-/** The version to store with a row. Release 0.5.0 refuses any but 0. */
-export function versionOf({ version, isDispatched }: Run): number {
-  return isDispatched === true ? RUN_VERSION : (version ?? 0)
 }
 
 export function isOpen(run: Run): boolean {

@@ -57,7 +57,7 @@ export function compareRanks(a: Rank, b: Rank): number {
 }
 
 /**
- * A queued run's index field `group`. For priority 0 that is the tenant's key, as in release 0.5.0. Higher priorities
+ * A queued run's index field `group`. For priority 0 that is the tenant's key. Higher priorities
  * sort just before the key, and lower ones just after.
  */
 export function groupOfQueued(run: QueuedRun): string {

@@ -67,7 +67,7 @@ export function moveTo(run: Run, next: Exclude<Phase, { status: 'new' }>): void 
   Object.assign(run, clearedFields(run, next.status), next)
 }
 
-/** The fields that a transition unsets, because release 0.5.0 reads them whatever the status is. */
+/** The fields of the present status that must not outlast it. */
 function clearedFields(run: Run, to: RunStatus): Readonly<Record<string, undefined>> {
   if (hasEnded(run)) return { outcome: undefined, endedAt: undefined }
   if (run.status === 'queued') return to === 'running' ? {} : { slot: undefined }

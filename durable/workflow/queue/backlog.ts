@@ -26,7 +26,6 @@ interface BacklogListener {
   hasSlot(id: string): boolean
   /** Returns true if a request from the store must wait for its caller's previous start. The listener then adds it later. */
   holdBack(request: SlotRequest, queuedAt: number): boolean
-  onOpen(queue: TenantQueue): void
   onChange(queue: TenantQueue): void
   /** Called for each tenant that the first scan after a takeover finds, in the order of the scan. */
   onFirstScan(queue: TenantQueue): void
@@ -70,7 +69,7 @@ export class Backlog {
     const known = this.queues.get(tenant)
     if (known !== undefined) return known
     const queue = this.#open(tenant)
-    if (this.#needsScan || this.#scanFrom !== undefined) this.reread(queue)
+    if (this.#needsScan || this.#scanFrom !== undefined) this.#reread(queue)
     return queue
   }
 
@@ -95,11 +94,6 @@ export class Backlog {
     const queue = this.queues.get(request.tenant)!
     queue.remove(request)
     this.#reportChange(queue)
-  }
-
-  reread(queue: TenantQueue): void {
-    queue.dropFrom(FIRST_RANK)
-    this.#refillIfLow(queue)
   }
 
   /** Drops a tenant without active slots from memory. If it still has requests, a later scan finds them. */
@@ -134,8 +128,12 @@ export class Backlog {
   #open(tenant: string): TenantQueue {
     const queue = new TenantQueue(tenant, this.#requests)
     this.queues.set(tenant, queue)
-    this.#listener.onOpen(queue)
     return queue
+  }
+
+  #reread(queue: TenantQueue): void {
+    queue.dropFrom(FIRST_RANK)
+    this.#refillIfLow(queue)
   }
 
   #shareOf({ waiting }: TenantQueue): number {

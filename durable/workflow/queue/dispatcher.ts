@@ -21,7 +21,7 @@ import { needsToken, requestOf, type SlotRequest } from '../format/slot-request.
 import { type ActiveSlot, ActiveSlots } from './active-slots.ts'
 import { Backlog } from './backlog.ts'
 import type { Take } from './hints.ts'
-import { TenantFences } from './old-release.ts'
+import { migrateTenants } from './migrate-tenants.ts'
 import { PendingGrants } from './pending-grants.ts'
 import type { QueueContext } from './queue-context.ts'
 import { Rates, steadyTime } from './rates.ts'
@@ -34,7 +34,6 @@ const CHECK_MS = 500
 const TAKE_MS = 5_000
 /** A tenant without runs is evicted from memory this long after its last grant. */
 const IDLE_TENANT_MS = 10_000
-const EVICTIONS_AT_ONCE = 2_048
 /** A dispatcher that has taken its queue back from a rival keeps it for this long, and serves the rival's runs too. @limit Internal */
 const DISPUTED_TERM_MS = 30_000
 
@@ -64,7 +63,6 @@ export class Dispatcher {
   readonly #turns: RoundRobin
   readonly #slots = new ActiveSlots()
   readonly #grants: PendingGrants
-  readonly #fences: TenantFences
   readonly #checks: BackgroundTask
   /** By `performance.now()`. */
   #termEndsAt = 0
@@ -87,16 +85,8 @@ export class Dispatcher {
     this.#backlog = new Backlog(context, {
       hasSlot: (id) => this.#slots.byId.has(id),
       holdBack: host.holdBack,
-      onOpen: (queue) => this.#fences.add(queue),
       onChange: (queue) => this.#wake(queue),
       onFirstScan: (queue) => this.#turns.addFirst(queue),
-    })
-    this.#fences = new TenantFences(context, {
-      rates: this.#rates,
-      backlog: this.#backlog,
-      grants: this.#grants,
-      revokeOrAdopt: (grant) => this.#revokeOrAdopt(grant),
-      onFenced: (queue) => this.#wake(queue),
     })
     this.#checks = storeTask(scope, "checking a queue's slots", ENTITY_POLL_MS, () => this.#check())
     scope.onCancel(() => stopTimer(this.#tokenExpiry?.timer))
@@ -109,6 +99,8 @@ export class Dispatcher {
   /** Counts the slots and tokens that earlier dispatchers have granted, and only then grants more. @throws StoreFailed */
   async takeOver(hasRival: boolean): Promise<void> {
     const { finder, kind } = this.#context
+    // This can take long, so it comes before the claim, which a rival could overwrite meanwhile.
+    await migrateTenants(this.#context, this.#rates)
     if (hasRival) this.#termEndsAt = performance.now() + DISPUTED_TERM_MS
     this.#scanDuringTerm()
     // 1. Store a new epoch, so that the previous dispatcher cannot add to its pending grants.
@@ -123,7 +115,6 @@ export class Dispatcher {
     this.#grants.open()
     this.dispatchSoon()
     this.#checkAllSlotsSoon()
-    await this.#fences.adoptStored()
   }
 
   stop(): void {
@@ -156,10 +147,6 @@ export class Dispatcher {
     this.#wake(slot.queue)
   }
 
-  rereadTenant(tenant: string): void {
-    this.#backlog.reread(this.#backlog.queueOf(tenant))
-  }
-
   wakeAllTenants(): void {
     for (const queue of this.#backlog.queues.values()) this.#wake(queue)
   }
@@ -175,18 +162,6 @@ export class Dispatcher {
   async audit(): Promise<void> {
     this.#checkAllSlotsSoon()
     await this.#backlog.audit()
-  }
-
-  /** Removes the fences of idle tenants when the replica stops. Call it after {@link stop}. @throws StoreFailed */
-  async unfenceIdleTenants(): Promise<void> {
-    const { calls, kind } = this.#context
-    // A stopped dispatcher gets no hints about the runs that end during the drain.
-    const freeIfEnded = async ({ key, id }: ActiveSlot): Promise<void> => {
-      const run = await calls.load(refOf(kind(), key).path)
-      if (slotOf(run) === undefined) this.free(id, false)
-    }
-    await Promise.all(this.#slots.byId.values().map(freeIfEnded))
-    await this.#fences.removeIdle()
   }
 
   // Granting slots
@@ -238,7 +213,7 @@ export class Dispatcher {
   #nextRequestOf(queue: TenantQueue): SlotRequest | undefined {
     const { tenant, waiting } = queue
     if (waiting.length === 0 || this.#host.isPaused(tenant)) return undefined
-    if (!this.#fences.has(queue) || queue.activeSlots >= this.#tenantAtOnce) {
+    if (queue.activeSlots >= this.#tenantAtOnce) {
       this.#turns.markBlocked(queue)
       return undefined
     }
@@ -248,7 +223,7 @@ export class Dispatcher {
 
   /** A tenant must not lose its first turn after a takeover only because the store has not answered yet. */
   #mustWaitFor({ type, queue }: TenantTurn): boolean {
-    return type === 'first' && (!this.#fences.has(queue) || queue.isAwaitingRead)
+    return type === 'first' && queue.isAwaitingRead
   }
 
   /** Whether to store this tenant as `lastTenant`. Other turns may have overtaken tenants that still wait for theirs. */
@@ -340,7 +315,7 @@ export class Dispatcher {
     this.dispatchSoon()
     this.#scanDuringTerm()
     await this.#checkSlots()
-    await this.#evictTenants()
+    this.#evictTenants()
     return CHECK_MS
   }
 
@@ -384,19 +359,17 @@ export class Dispatcher {
     else peers.probe(worker)
   }
 
-  async #evictTenants(): Promise<void> {
+  #evictTenants(): void {
     const evictable = this.#backlog.queues.values().filter((queue) => this.#mayEvict(queue))
-    const evicted = evictable.take(EVICTIONS_AT_ONCE).toArray()
-    for (const queue of evicted) {
+    for (const queue of evictable) {
       this.#turns.delete(queue)
       this.#backlog.evict(queue)
     }
-    await Promise.all(evicted.map((queue) => this.#fences.remove(queue)))
   }
 
   #mayEvict(queue: TenantQueue): boolean {
     const { tenant, isIdle, activeSlots, lastGrantAt } = queue
-    if (!this.#fences.has(queue) || activeSlots > 0) return false
+    if (activeSlots > 0) return false
     // A tenant that has had its turn makes room for the tenants that wait in the store.
     if (this.#backlog.isNearlyFull) return isIdle || lastGrantAt !== undefined
     return isIdle && !this.#rates.isCounting(tenant) && performance.now() - (lastGrantAt ?? -Infinity) > IDLE_TENANT_MS

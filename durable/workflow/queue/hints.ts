@@ -21,7 +21,7 @@ export type Report =
   | readonly [type: 'begun', id: string]
   /** A run has given up its slot, or its request for a slot. */
   | readonly [type: 'free', id: string, isTokenUnused: boolean]
-  /** Release 0.5.0 may have queued runs of this tenant, so the dispatcher must read them from the store. */
+  /** The last release reports a tenant's stored row. It is ignored, because a takeover reads all those rows. */
   | readonly [type: 'tenant', tenant: string]
   /** The sender's capacity has grown. */
   | readonly [type: 'room']

@@ -12,7 +12,6 @@
 // 6. After the commit in which the run ends or begins to wait, the worker reports `free`.
 import type { BackgroundTask } from '../../../node/async/background-task.ts'
 import { jitter } from '../../../node/async/backoff.ts'
-import { readEnvSwitch } from '../../../node/input/environment.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import type { Member } from '../../../patterns/service/member.ts'
 import { kinds } from '../../kind/kind.ts'
@@ -27,7 +26,7 @@ import { type QueueState, WINDOW_KEY } from '../format/queue-state.ts'
 import type { SlotRequest } from '../format/slot-request.ts'
 import { Dispatcher } from './dispatcher.ts'
 import type { QueueNews, Report, Take } from './hints.ts'
-import { tenantsWithRow, waitForLastUnfence } from './old-release.ts'
+import { hasTenantRows } from './migrate-tenants.ts'
 import { Pauses } from './pauses.ts'
 import type { QueueContext } from './queue-context.ts'
 import { QueuePeers } from './queue-peers.ts'
@@ -68,8 +67,6 @@ export class Queue {
   #elected: Member | undefined
   /** Set while this replica is the dispatcher, once the queue has been used. */
   #dispatcher: Dispatcher | undefined
-  /** The dispatcher that was running when this replica began to stop. Its fences are removed after the drain. */
-  #lastDispatcher: Dispatcher | undefined
   /** Set if this replica has been deposed since its election. `scan` is the rival's last that it has seen. */
   #rival: { scan?: string | undefined } | undefined
   #hasLoss = false
@@ -98,7 +95,7 @@ export class Queue {
     this.#sorter = new StartSorter(this.#context, (request) => this.#enqueue(request))
     this.#takeovers = storeTask(scope, 'taking over a queue', ENTITY_POLL_MS, () => this.#takeOverIfUsed())
     this.#lossReports = storeTask(scope, 'reporting lost hints', ENTITY_POLL_MS, async () => this.#reportLoss())
-    runtime.atEnd(async () => await this.#stop())
+    runtime.atEnd(async () => this.#stopDispatcher())
   }
 
   /** Whether this replica should be the dispatcher. It takes over only once the queue is used. */
@@ -164,7 +161,11 @@ export class Queue {
       this.#hasUnauditedChange = true
     }
     if (performance.now() > this.#resyncAgainAt) this.#resync(Infinity)
-    if (!this.#isAuditDue()) return
+    if (this.#isAuditDue()) await this.audit()
+  }
+
+  /** Looks for queued runs and ended slots that no hint has reported. @throws StoreFailed */
+  async audit(): Promise<void> {
     this.#auditedAt = performance.now()
     this.#takeovers.wake()
     await this.#dispatcher?.audit()
@@ -175,8 +176,7 @@ export class Queue {
     if (!this.#hasUnauditedChange && !this.hasTenants) return false
     // If the store cannot query by fields, each audit lists all runs.
     if (this.#dispatcher === undefined && !this.#context.finder.canFind) return false
-    // Tests switch the audits off, because an audit would hide a lost hint.
-    return performance.now() - this.#auditedAt >= QUEUE_AUDIT_MS && readEnvSwitch('GREENROOM_QUEUE_AUDITS') !== 'off'
+    return performance.now() - this.#auditedAt >= QUEUE_AUDIT_MS
   }
 
   get #isStopping(): boolean {
@@ -213,7 +213,7 @@ export class Queue {
       case 'free':
         return this.#dispatcherOrTakeOver()?.free(report[1], report[2])
       case 'tenant':
-        return this.#dispatcherOrTakeOver()?.rereadTenant(report[1])
+        return
       case 'room':
         return this.#dispatcher?.dispatchSoon()
       case 'missed':
@@ -272,7 +272,7 @@ export class Queue {
     const { finder, kind } = this.#context
     if (window !== undefined && window.entries.length > 0) return true
     const queued = await finder.queued(kind(), { gte: QUEUE_PREFIX, lt: `${QUEUE_PREFIX}~` }, 1).next()
-    return queued.done !== true || (await tenantsWithRow(this.#context).next()).done !== true
+    return queued.done !== true || (await hasTenantRows(this.#context))
   }
 
   #newDispatcher(): Dispatcher {
@@ -299,12 +299,6 @@ export class Queue {
 
   #stopDispatcher(): void {
     this.#dispatcher?.stop()
-    if (this.#isStopping) this.#lastDispatcher ??= this.#dispatcher
     this.#dispatcher = undefined
-  }
-
-  async #stop(): Promise<void> {
-    this.#stopDispatcher()
-    await waitForLastUnfence(this.#lastDispatcher?.unfenceIdleTenants())
   }
 }

@@ -17,7 +17,7 @@ export class RoundRobin {
   readonly #regular = new Set<TenantQueue>()
   /** Used instead while the workflow's total rate is exhausted, so that tenants which need a token keep their places. */
   readonly #withoutToken = new Set<TenantQueue>()
-  /** The tenants at their `atOnce`, or not yet fenced (old-release.ts). Only {@link predict} uses this list. */
+  /** The tenants at their `atOnce`. Only {@link predict} uses this list. */
   readonly #blocked = new Set<TenantQueue>()
 
   constructor(rates: Rates) {

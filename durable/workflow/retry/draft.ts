@@ -26,7 +26,7 @@ interface DraftEntry<Stored extends Entry = Entry> {
 }
 
 export class Draft {
-  /** Set if an entry was marked as retried or undone, which release 0.5.0 would misread. */
+  /** Set if an entry was marked as retried or undone. */
   hasMarks = false
   /** Set if a kill may have interrupted a step, which then has no entry. */
   hasInterruptedStep = false

@@ -96,13 +96,9 @@ export async function applyPlan(
   run.unread = (await draft.read()).countUnread()
   draft.save(row)
   recordRetry(row, options, { steps: draft.marked, ...clockAfter(row, draft, starts) })
-  if (draft.hasMarks || nurseries.length > 0) {
-    run.generation = (run.generation ?? 0) + 1
-    row.requireVersion()
-  }
+  if (draft.hasMarks || nurseries.length > 0) run.generation = (run.generation ?? 0) + 1
   run.nurseries = nurseries.map((nursery) => ({ ...nursery, generation: run.generation }))
   run.lastStep = lastStep && baseNameOf(lastStep.id)
-  run.failedStep = undefined
   run.isCounted = false
   run.progress += 1
   // The replay calls `flow.show` again, up to where the run is now.

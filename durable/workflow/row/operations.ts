@@ -72,7 +72,7 @@ export function advance(row: RunRow, fence: Fence, given: Advance): boolean {
   if (!isBusy || operations.some((one) => 'id' in one && one.id === run.longStep?.id)) run.longStep = undefined
   for (const name of spentRecords) row.deletePage(name)
   for (const operation of operations) apply(row, operation)
-  if (shown !== undefined) row.show(shown)
+  if (shown !== undefined) run.shown = shown
   if (!isBusy) slowCaughtCancels(row, operations.at(-1))
   if (row.run.status !== 'running') run.misfits = []
   else if (isLeaving && !isBusy) row.wake(true)
@@ -94,7 +94,7 @@ export function showLongStep(row: RunRow, fence: Fence, step: LongStep, shown: U
   if (run === undefined) return false
   run.longStep = step
   if (run.checkAt === Infinity) row.checkLater()
-  if (shown !== undefined) row.show(shown)
+  if (shown !== undefined) run.shown = shown
   return true
 }
 
@@ -198,8 +198,7 @@ function endAttempt(row: RunRow, operation: StepOperation, result: StepResult): 
   if ('entry' in result) {
     row.append(result.entry)
     recordEnd(run, operation)
-    if (result.hasFailed) run.failedStep = id
-    else run.lastStep = baseNameOf(id)
+    if (!result.hasFailed) run.lastStep = baseNameOf(id)
     return
   }
   const { delayMs, ...attempt } = result
@@ -241,7 +240,6 @@ function sleep(row: RunRow, operation: Extract<Operation, { type: 'sleep' }>): v
 function receive(row: RunRow, operation: Extract<Operation, { type: 'receive' }>): void {
   const { unread } = row.run
   const { timeoutMs, until, oldest } = operation
-  if (operation.names !== undefined) row.requireVersion()
   if (beginWait(row, operation, Math.min(until, row.now + Math.ceil(timeoutMs))) === 'waiting') return
   const wait = row.run.wait!
   const names = awaitedNames(wait)
@@ -263,7 +261,6 @@ function openNursery(row: RunRow, operation: Extract<Operation, { type: 'nursery
   const { run, now } = row
   const nursery = newNursery(operation, run.pages, now)
   run.nurseries.push(run.generation === undefined ? nursery : { ...nursery, generation: run.generation })
-  if (operation.settle) row.requireVersion()
   delete run.cancelsThrown
   record(row, operation)
 }
@@ -292,12 +289,10 @@ export function retryOf(
 }
 
 function awaitChild(row: RunRow, operation: Extract<Operation, { type: 'next' }>): void {
-  row.requireVersion()
   if (beginWait(row, operation, Infinity) === 'ready') record(row, operation)
 }
 
 function cancelChildren(row: RunRow, operation: Extract<Operation, { type: 'cancel' }>): void {
-  row.requireVersion()
   nurseryOf(row.run, operation.nursery)!.hasCancelledChildren = true
   record(row, operation)
 }
@@ -356,7 +351,6 @@ function record(row: RunRow, operation: Operation, fields: Partial<OperationEntr
 function recordEnd(run: Run, operation: Operation): void {
   const { id } = operation
   setWaits(run, undefined, otherRetries(run, operation))
-  run.failedStep = undefined
   if (!id.endsWith('#1')) return
   // The steps of a group end in any order.
   const isInGroup = operation.type === 'step' && operation.isInGroup === true

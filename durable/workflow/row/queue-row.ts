@@ -1,5 +1,4 @@
 // The rows of a queue, and the handlers of their messages. The rows are of the workflow's own kind, under reserved keys.
-// The handlers for a tenant's row are in queue/old-release.ts.
 import { InvalidArgument, LimitExceeded } from '../../../node/errors/errors.ts'
 import { pageName } from '../../store/timer-names.ts'
 import { asRun } from '../format/run.ts'
@@ -18,8 +17,8 @@ export class QueueRow extends WorkflowRow {
 
   /** Deletes the row if it is empty. This runs after every message's handler. */
   settle(): void {
-    const { window, pauses, fence, queue } = this.state
-    if ((window ?? pauses ?? fence ?? queue) === undefined) this.self.delete()
+    const { window, pauses, queue } = this.state
+    if ((window ?? pauses ?? queue) === undefined) this.self.delete()
   }
 }
 
@@ -41,6 +40,11 @@ export function storeWindow(row: QueueRow, window: StoredWindow, page: readonly 
   if (page !== undefined) row.self.setPage(window.endPage - 1, page)
   row.state.window = window
   return true
+}
+
+/** Tells the dispatcher that a slot or a request has ended. */
+export function release({ queue }: QueueRow, id: string): void {
+  queue.report(['free', id, false])
 }
 
 /** Pauses a tenant, or the whole workflow. @throws LimitExceeded */

@@ -30,7 +30,7 @@ export function signal(row: RunRow, name: unknown, value: unknown): boolean {
   const { run } = row
   const checked = checkSignalName(name)
   if (hasEnded(run)) return false
-  if (awaitNewName(row.definition, run, checked)) row.requireVersion()
+  awaitNewName(row.definition, run, checked)
   if (!isAwaited(run, checked)) checkSignalRoom(run, checked)
   row.append({ type: 'signal', name: checked, value, at: row.now }, `the signal '${checked}'`)
   run.unread.set(checked, (run.unread.get(checked) ?? 0) + 1)

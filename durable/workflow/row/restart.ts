@@ -26,11 +26,9 @@ export function restartRun(row: RunRow, restart: Restart): void {
   run.bytes = 0
   run.shape = 0
   run.wait = undefined
-  run.failedStep = undefined
   run.isCounted = false
   delete run.retries
   delete run.shown
-  row.requireVersion()
   row.append({ type: 'restart', unread: run.unread })
   row.appendArguments(decode(restart.args) as unknown[])
 }

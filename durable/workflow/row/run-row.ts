@@ -91,12 +91,6 @@ export class RunRow extends WorkflowRow {
     run.timerAt = Infinity
   }
 
-  /** @param shown encoded */
-  show(shown: Uint8Array): void {
-    this.run.shown = shown
-    this.requireVersion()
-  }
-
   /** Makes the run go on at a replica with room, as soon as its limits allow. It first returns any slot that it holds. */
   wake(prefersOwner = false): void {
     if (isDelayed(this.run)) this.run.wait = undefined
@@ -245,7 +239,6 @@ export class RunRow extends WorkflowRow {
     const { run, queue, path } = this
     const slot = slotOf(run)
     if (slot === undefined) return
-    if (!readRun(run).isDispatched) this.send(this.kind.name, run.tenant!, '$release', slot)
     run.isDispatched = false
     if (run.status === 'queued') this.afterCommit(() => queue.report(['free', slot, true]))
     else this.afterCommit(() => queue.worker.reportRelease(path, slot, run))

@@ -32,9 +32,3 @@ export function revoke(row: RunRow, id: string): boolean {
   if (isWaiting) row.enqueue()
   return isWaiting
 }
-
-/** Gives back a slot that a queue of release 0.5.0 has granted. The run asks the dispatcher instead. */
-export function refuseOldSlot(row: RunRow, tenant: string, id: string): void {
-  if (slotOf(row.run) === id) revoke(row, id)
-  else row.send(row.kind.name, tenant, '$release', id)
-}

@@ -185,7 +185,6 @@ function open(row: RunRow, { user, trace, parent, order }: Origin): void {
 /** Makes a run sleep before it is queued. */
 function delay(row: RunRow, until: number): void {
   row.suspend({ type: 'sleep', id: DELAY_ID, since: row.now, until, scopes: [RUN_SCOPE] })
-  row.requireVersion()
 }
 
 /** Begins a new round of the journal, which drops the old arguments and keeps the pages with signals. */

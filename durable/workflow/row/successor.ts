@@ -13,7 +13,6 @@ const ARGUMENTS_PAGE = -1
 export function storeSuccessor(row: RunRow, args: readonly unknown[], successor: Successor): void {
   row.self.setPage(ARGUMENTS_PAGE, args)
   row.run.successor = successor
-  row.requireVersion()
   if (hasEnded(row.run)) row.callSuccessor()
 }
 

@@ -8,7 +8,7 @@ import type { ArgumentsOf, MessageName } from '../format/messages.ts'
 import type { Assignment } from '../format/operation-types.ts'
 import type { TokenGrant } from '../format/slot-request.ts'
 import type { Report } from '../queue/hints.ts'
-import { asRun, type Run, RUN_VERSION } from '../format/run.ts'
+import { asRun, type Run } from '../format/run.ts'
 
 /** What a transaction needs of its workflow's queue. queue/worker.ts explains the methods. */
 interface RowQueue {
@@ -77,11 +77,6 @@ export abstract class WorkflowRow {
     this.self.clearTimer(name.slice(TIMER_PREFIX.length))
   }
 
-  /** Keeps replicas of release 0.5.0 from this row for good. */
-  requireVersion(): void {
-    this.#state.version = RUN_VERSION
-  }
-
   /** Calls a function of a run or a queue after this commit. */
   send<Name extends MessageName>(workflow: string, key: string, name: Name, ...args: ArgumentsOf<Name>): void {
     this.self.sendTo(workflow, key, { name, args, version: 0 })
@@ -101,7 +96,7 @@ export abstract class WorkflowRow {
     this.#state.timerAt = Infinity
   }
 
-  get #state(): Pick<Run, 'timerAt' | 'version'> {
+  get #state(): Pick<Run, 'timerAt'> {
     return asRun(this.self.state)
   }
 }

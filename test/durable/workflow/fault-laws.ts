@@ -73,7 +73,6 @@ export function whyNotPlayable(faults: readonly Fault[]): string | undefined {
 
 /** Faults of real processes, of their links and of PostgreSQL. */
 export async function treesInProcesses(folder: string, { seed, faults, load = 'light' }: Play): Promise<Breaches> {
-  withoutAudits()
   const parentFolder = faults.includes('a full disk') ? smallDisk('512m', '755') : undefined
   await using postgres = await startPostgres({
     parentFolder,

@@ -7,6 +7,7 @@ import { lastReleaseFixture } from '../../support/last-release.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { WITHOUT_AUDITS } from './support.ts'
 
 export const THIS_BUILD = 'this build'
 export const LAST_BUILD = 'the last release'
@@ -19,7 +20,7 @@ interface Replica extends AsyncDisposable {
   stop(signal: NodeJS.Signals): Promise<void>
 }
 
-/** Gives the file a PostgreSQL server, and each of its tests a folder. */
+/** Gives the file a PostgreSQL server, and each of its tests a folder. The replicas make no audits of their queues. */
 export function useBuilds() {
   let postgres: Postgres | undefined
   beforeAll(async () => {
@@ -35,8 +36,10 @@ export function useBuilds() {
   }
 
   async function startFixture(name: string, build: Build, store: string, fixture: URL): Promise<Program> {
-    const file = build === THIS_BUILD ? fixture : await lastReleaseFixture(fixture, ['witness.ts', 'programs.ts'])
-    return await startProgram(file, { args: [name, store, folder.path], fromModules: build !== THIS_BUILD })
+    const args = [name, store, folder.path]
+    if (build === THIS_BUILD) return await startProgram(fixture, { args, nodeArgs: WITHOUT_AUDITS })
+    const file = await lastReleaseFixture(fixture, ['witness.ts', 'programs.ts'])
+    return await startProgram(file, { args, fromModules: true, env: { GREENROOM_QUEUE_AUDITS: 'off' } })
   }
 
   async function startReplica(name: string, build: Build, store: string, fixture: URL): Promise<Replica> {

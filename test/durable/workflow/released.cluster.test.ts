@@ -1,5 +1,5 @@
 // Runs, queues and fields pass between this build and the last release.
-import { beforeEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { run } from '../../../index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -10,12 +10,11 @@ import { ballot } from './fixtures/ballot.ts'
 import { book } from './fixtures/book.ts'
 import { describeKitchenOn } from './kitchen-plays.ts'
 import { LAST_BUILD, THIS_BUILD, useBuilds } from './released-builds.ts'
-import { until, withoutAudits } from './support.ts'
+import { until } from './support.ts'
 
 const builds = useBuilds()
 const { newStore, startReplica, runCommand } = builds
 expectNothingLeft()
-beforeEach(withoutAudits)
 
 // released.release.test.ts plays these on SQLite.
 describeDepotOn('PostgreSQL', builds)

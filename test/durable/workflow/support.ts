@@ -1,4 +1,5 @@
 import { expect, onTestFinished, vi } from 'vitest'
+import { Queue } from '../../../durable/workflow/queue/queue.ts'
 import {
   currentSignal,
   type ExposedModule,
@@ -48,11 +49,17 @@ export async function serve(
   return { mesh, replicas, log, start, act: mesh.act.bind(mesh) }
 }
 
-/** Switches the audits of queues off for this test and its processes, because they would hide a lost hint. */
+/** Switches the audits of queues off in this process for this test, because they would hide a lost hint. */
 export function withoutAudits(): void {
-  vi.stubEnv('GREENROOM_QUEUE_AUDITS', 'off')
-  onTestFinished(() => void vi.unstubAllEnvs())
+  const audit = vi.spyOn(Queue.prototype, 'audit').mockResolvedValue()
+  onTestFinished(() => audit.mockRestore())
 }
+
+/** Node's options that do the same in a replica's own process. */
+export const WITHOUT_AUDITS: readonly string[] = [
+  '--import',
+  new URL('fixtures/without-audits.ts', import.meta.url).href,
+]
 
 /** Waits until a run has a status. Call it as an actor. */
 export async function until(run: WorkflowRun, status: RunState['status'], ms?: number): Promise<RunState> {

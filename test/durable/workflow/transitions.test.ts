@@ -28,7 +28,7 @@ test.each(['queued', 'running', 'waiting', 'stuck'] as const)(
   },
 )
 
-test('a run keeps no slot, driver or outcome of an earlier status, which release 0.5.0 would act on', () => {
+test('a run keeps no slot, driver or outcome of an earlier status', () => {
   const run = newRun()
   const queued = { ...newRun(), tenant: 'acme' }
   moveTo(run, { status: 'queued', tenant: 'acme', slot: 'first' })

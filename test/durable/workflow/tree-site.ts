@@ -9,6 +9,7 @@ import { type Program, startProgram } from '../../support/program.ts'
 import { startTcpProxy, type TcpProxy } from '../../support/tcp-proxy.ts'
 import { within } from '../../support/within.ts'
 import { type Plan, resultText } from './fixtures/tree.ts'
+import { WITHOUT_AUDITS } from './support.ts'
 import type { Mark, TreeEvent } from './tree-laws.ts'
 import { PATIENCE_MS, type Trees } from './trees.ts'
 
@@ -71,7 +72,7 @@ export class TreeSite implements AsyncDisposable {
     const name = `replica ${this.#loaded++}`
     const link = this.#resources.use(await startTcpProxy(this.postgres.port))
     const args = [MESH, name, `${this.version}`, this.#witness, link.through(this.postgres.url)]
-    const program = this.#resources.use(await startProgram(REPLICA, { args }))
+    const program = this.#resources.use(await startProgram(REPLICA, { args, nodeArgs: WITHOUT_AUDITS }))
     await program.waitForLine('loaded', 30_000)
     return { name, program, link }
   }

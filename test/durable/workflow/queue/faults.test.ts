@@ -1,7 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { beforeEach, expect, test } from 'vitest'
-import { pathOf } from '../../../../durable/store/format.ts'
-import { tenantKey } from '../../../../durable/workflow/format/placement.ts'
 import { currentActor, type Flow, sleep } from '../../../../index.ts'
 import { openTestMesh } from '../../../../testing/index.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -232,17 +230,4 @@ test('no row keeps the key of a queued or running run that was erased', async ()
   await eventually('no key is left', async () => (await store.rowsWith('job/', 'secret')).length === 0)
   await act(() => job.get('next').start())
   expect(await act(() => until(job.get('next'), 'running'))).toMatchObject({ status: 'running' })
-})
-
-test('a replica that stops leaves only its busy tenants closed to release 0.5.0', async () => {
-  const store = sharedStore()
-  const held = gate()
-  const job = declare('job', (flow, tenant: string) => flow.step('work', () => tenant === 'busy' && held.pass()), {
-    limits: { by, atOnce: 1 },
-  })
-  const { act, replicas } = await serve([job], { store: store.url })
-  for (const tenant of ['busy', 'idle']) await act(() => job.get(tenant).start(tenant))
-  await Promise.all([held.untilArrived(), act(() => job.get('idle').result())])
-  await replicas[0]!.leave()
-  expect(await store.rowsWith('job/', 'fence')).toEqual([pathOf('job', tenantKey('busy'))])
 })

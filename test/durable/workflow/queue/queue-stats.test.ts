@@ -1,7 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { readRun } from '../../../../durable/workflow/format/read-run.ts'
 import { RunFinder } from '../../../../durable/workflow/format/run-finder.ts'
-import { newRun } from '../../../../durable/workflow/format/run.ts'
 import { waitForActor } from '../../../../index.ts'
 import { readVitals } from '../../../../observe.ts'
 import { StoreFailed } from '../../../../store.ts'
@@ -42,11 +40,4 @@ test('the age counts from when a run was last queued', async () => {
   await clock.advance(2 * DAY)
   await act(() => until(job.get('sleeper'), 'queued'))
   await expect.poll(() => act(() => queuesOf('a')), PATIENT).toMatchObject([{ depth: 2, oldestMs: 2 * DAY }])
-})
-
-test('a run that release 0.5.0 has queued is never older than its start or the end of its wait', () => {
-  const fresh = { ...newRun(), ticket: 5_000 }
-  const wait = { type: 'receive', id: 'go#1', since: 6, scopes: [] } as const
-  const woken = (until: number) => ({ ...fresh, begunAt: 6, wokenAt: 6, wait: { ...wait, until } })
-  expect([fresh, woken(DAY), woken(Infinity)].map((run) => readRun(run).queuedAt)).toEqual([5, DAY, Infinity])
 })

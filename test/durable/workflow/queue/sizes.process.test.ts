@@ -6,7 +6,7 @@ import { deadline } from '../../../support/headroom.ts'
 import { startProgram } from '../../../support/program.ts'
 import { useRuntimeDir } from '../../../support/runtime-dir.ts'
 import { MESH, sizedJob } from '../fixtures/sized-worker.ts'
-import { declare, gate, range, serve, withoutAudits } from '../support.ts'
+import { declare, gate, range, serve, WITHOUT_AUDITS, withoutAudits } from '../support.ts'
 
 const WORKER = new URL('../fixtures/sized-worker.ts', import.meta.url)
 
@@ -50,11 +50,11 @@ test('more keys of 1,024 bytes than fit into one row get their slots at once', p
 test('replicas that differ in perReplica each run their own number', patiently, async () => {
   const store = `sqlite:${join(folder.path, 'jobs.db')}`
   await using _caller = await joinMesh(MESH)
-  await using first = await startProgram(WORKER, { args: [store, '3'] })
+  await using first = await startProgram(WORKER, { args: [store, '3'], nodeArgs: WITHOUT_AUDITS })
   await first.waitForLine('serving', 30_000)
   await Promise.all(range(20).map((i) => sizedJob.get(`${i}`).start()))
-  await using small = await startProgram(WORKER, { args: [store, '1'] })
-  await using large = await startProgram(WORKER, { args: [store, '7'] })
+  await using small = await startProgram(WORKER, { args: [store, '1'], nodeArgs: WITHOUT_AUDITS })
+  await using large = await startProgram(WORKER, { args: [store, '7'], nodeArgs: WITHOUT_AUDITS })
   const countSteps = () => [first, small, large].map(({ stdout }) => stdout.filter((line) => line === 'begun').length)
   await expect.poll(countSteps, patiently).toEqual([3, 1, 7])
   expect(await sizedJob.count({ where: { status: 'queued' } })).toBe(9)
