@@ -8,7 +8,8 @@ import { type OperationEntry, type WaveOrder, withExtras } from '../format/journ
 import type { StepOperation, StepResult } from '../format/operation-types.ts'
 import { mayBegin } from '../row/operations.ts'
 import { type Run, waitsOf } from '../format/run.ts'
-import type { GroupStep, StepGroup } from '../replay/step-group.ts'
+import type { GroupStep } from '../replay/group-step.ts'
+import type { StepGroup } from '../replay/step-group.ts'
 import { StepAttempt, type StepCode, type StepContext } from '../replay/step-attempt.ts'
 import type { DeferredStep } from './pending-commit.ts'
 

@@ -23,12 +23,12 @@ const PAGE_BYTES = 1_200
 /** Pages that are loaded at once. */
 const PAGES_AT_ONCE = 256
 
-/** The order in which a wave's successes are answered: that of their `calls` in release 0.7.0, and that of their `ends` since. */
+/** The order in which a wave's successes are answered: that of their `ends`, or of their `calls`. See replay/older-orders.ts. */
 export type WaveOrder = 'calls' | 'ends'
 
 /**
- * Comes before the first group that an earlier release would answer in another order. That release takes it for an operation
- * which its code does not reach, and so leaves the run to a newer replica. The id is in its message.
+ * Comes before the first group that would be answered in another order without it. It has the form of an operation, so
+ * a release that does not know it gives the run up.
  */
 export const ORDER_MARK = { type: 'cancel', id: 'steps that need greenroom 0.8.0 (upgrade this replica)#1' } as const
 
@@ -87,10 +87,10 @@ export interface ChildEntry {
   readonly error?: unknown
 }
 
-/** Records a retry. Releases up to 0.6.0 read only its `id`. */
+/** Records a retry. */
 export interface RetryEntry {
   readonly type: 'retry'
-  /** The failed step that release 0.5.0 has retried, which sets no other field. Later releases leave it empty. */
+  /** Empty, except in an entry of release 0.5.0. That names the retried step, and has no other field. */
   readonly id: string
   readonly at?: number
   /** The retry's options, for `runs show`. */

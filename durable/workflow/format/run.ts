@@ -55,7 +55,7 @@ export interface OpenNursery {
 
 /**
  * Describes a group of steps that overlap. `size` counts its steps so far. `spanMs` is the time from the first call to the last.
- * `isRace` is set if a built-in race was open. Release 0.7.0 has also set it for a race by hand, and stored false if it was unsure.
+ * `isRace` is set if a built-in race was open. A mark with fewer fields is read in replay/older-orders.ts.
  * `isNumberedByEnds` is set if steps of one name follow a wave, whose order has then decided their numbers.
  */
 export type GroupMark = readonly [

@@ -4,7 +4,7 @@ import { copyValue } from '../../../rpc/codec/codec.ts'
 import { nameOf, quoteName } from '../../kind/run-names.ts'
 import type { Definition } from '../../kind/workflow-definition.ts'
 import { isRemoved } from '../format/changes.ts'
-import type { OperationResult, Journal, OperationEntry, RetryEntry } from '../format/journal.ts'
+import type { OperationResult, Journal, OperationEntry, RetryEntry, WaveOrder } from '../format/journal.ts'
 import { Replacements } from './replacements.ts'
 import { type GroupMark, nurseryOf, type Run, waitsOf } from '../format/run.ts'
 
@@ -18,7 +18,7 @@ interface StoredGroup {
   size: number
   removed: number
   spanMs: number
-  isOldRace: boolean
+  readonly marks: GroupMark[]
 }
 
 /** A run does new work only once the code has asked for all stored operations: the journal's, and the waits that have begun. */
@@ -58,11 +58,10 @@ export class Replay {
     return this.#unused.size === 0
   }
 
-  /** Whether the code has yet to reach work that was stored in the order of release 0.6.0. */
-  get isBeforeOrderMark(): boolean {
+  /** The order of the next stored operation that the code has yet to reach, or that of new work if there is none. */
+  get nextOrder(): WaveOrder | undefined {
     const [next] = this.#unused
-    if (next === undefined) return false
-    return (this.#journal.operations.get(next) ?? this.#journal).order === undefined
+    return next === undefined ? 'ends' : (this.#journal.operations.get(next) ?? this.#journal).order
   }
 
   /** Whether the code must reach further stored operations before a new step may run. */
@@ -75,9 +74,9 @@ export class Replay {
     return this.#gathering.values().reduce((most, { spanMs }) => Math.max(most, spanMs), 0)
   }
 
-  /** Whether release 0.7.0 has stored a group that is now being gathered as a race. The hooks do not see one by hand. */
-  get gathersOldRace(): boolean {
-    return this.#gathering.values().some(({ isOldRace }) => isOldRace)
+  /** What the steps of the groups that are now being gathered have stored about their groups. */
+  get gatheredMarks(): GroupMark[] {
+    return [...this.#gathering].flatMap(({ marks }) => marks)
   }
 
   hasEnded(id: string): boolean {
@@ -137,15 +136,20 @@ export class Replay {
     const wasRemoved = isRemoved(this.#definition, id)
     if (!wasRemoved) this.#unused.add(id)
     if (mark === undefined) return
-    const [firstId, size, spanMs, isRace] = mark
-    const group = this.#groups.get(firstId) ?? { missing: new Set(), size, removed: 0, spanMs, isOldRace: false }
+    const [firstId, size, spanMs] = mark
+    const group = this.#groups.getOrInsertComputed(firstId, () => ({
+      missing: new Set(),
+      size,
+      removed: 0,
+      spanMs,
+      marks: [],
+    }))
     group.size = Math.max(group.size, size)
     group.spanMs = Math.max(group.spanMs, spanMs)
-    // Only release 0.7.0 ends a mark with `isRace`.
-    group.isOldRace ||= mark.length === 4 && isRace === true
+    group.marks.push(mark)
     if (wasRemoved) group.removed += 1
     else group.missing.add(id)
-    this.#groups.set(firstId, group).set(id, group)
+    this.#groups.set(id, group)
   }
 
   #typeOf(id: string): Type | undefined {

@@ -15,7 +15,9 @@ import type { Operation, StepOperation } from '../format/operation-types.ts'
 import { afterMicrotasks, type PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
 import { type Run, RUN_SCOPE } from '../format/run.ts'
-import type { GroupStep, StepGroup } from './step-group.ts'
+import type { GroupStep } from './group-step.ts'
+import { allowsLateRace } from './older-orders.ts'
+import type { StepGroup } from './step-group.ts'
 import type { StepCode } from './step-attempt.ts'
 import { RACE_CURE, Steps } from './steps.ts'
 
@@ -182,9 +184,9 @@ export class Sequencer {
     return this.#watch.outside(() => this.#effects.replayMismatch(problem))
   }
 
-  /** Refuses a race of steps that have been answered already. Before the order mark it passes, as it did in release 0.6.0. */
+  /** Refuses a race of steps that have been answered already. */
   refuseLateRace(): void {
-    if (this.#replay.isBeforeOrderMark || this.#isHalted) return
+    if (allowsLateRace(this.#replay) || this.#isHalted) return
     const race = `a Promise.race or Promise.any${showCallSite(currentSite())}`
     void this.replayMismatch(`${race} comes after the wave in which its steps have ended: ${RACE_CURE}`)
   }

@@ -4,8 +4,8 @@
 // calls before any of them is answered, as in a `Promise.all`. Each step commits when it ends, but the answers wait until all
 // have ended, and then come as one *wave*. So the code sees the same order in a replay, where all results are there at once.
 // A *branch* is one of the code's concurrent chains of awaits. The steps that the branches call next form the next group.
-// A *shield* is a call of `flow.shield`: clean-up that ignores cancels. An *order mark* is a journal entry after which a run
-// no longer answers in the order of earlier releases. New runs also lack it until they need it: see `isAfterOrderMark`.
+// A *shield* is a call of `flow.shield`: clean-up that ignores cancels. An *order mark* is a journal entry that names the
+// order in which the later waves are answered.
 //
 // The phases come in this order. A group skips each phase that it does not need: see `NEEDS_PHASE`.
 //
@@ -21,21 +21,20 @@
 // *Turn* means a turn of the event loop. These waits decide which steps share a group, and how steps of one name are numbered.
 // Stored runs replay by those numbers: do not add or remove a wait, not even an `await`.
 import { Condition } from '../../../node/async/condition.ts'
-import type { OperationResult } from '../format/journal.ts'
-import type { StepOperation } from '../format/operation-types.ts'
-import { type GroupMark, RUN_SCOPE } from '../format/run.ts'
+import type { GroupMark } from '../format/run.ts'
+import type { GroupStep } from './group-step.ts'
+import { rulesOf } from './older-orders.ts'
 import type { PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
-import type { StepCode } from './step-attempt.ts'
+import type { WaveFacts, WaveRules } from './wave-rules.ts'
 
 type Phase = 'opened' | 'yielding' | 'aligning' | 'gathering' | 'matching' | 'running' | 'answering'
 type LaterPhase = Exclude<Phase, 'opened'>
 
 /** Each condition is checked only when its phase is next, because steps join the group meanwhile. */
 const NEEDS_PHASE: Readonly<Record<LaterPhase, (group: StepGroup, replay: Replay) => boolean>> = {
-  // Stored steps from before the order mark need this phase only after a failure, where they have also waited before they ran.
   yielding: ({ hasEnded, lastWave, steps }) =>
-    !hasEnded || lastWave.hasFailure || lastWave.isAfterOrderMark || steps.some(isAfterOrderMark),
+    !hasEnded || lastWave.hasFailure || lastWave.rules.alwaysYields || rulesOf(steps).alwaysYields,
   // A new step needs the turn too, because changed code may call it just before the stored steps.
   aligning: ({ hasEnded, lastWave }, replay) => (hasEnded ? lastWave.hasBranches : replay.forbidsNewSteps),
   gathering: ({ steps }, replay) => !replay.isGathered(steps.length),
@@ -45,40 +44,8 @@ const NEEDS_PHASE: Readonly<Record<LaterPhase, (group: StepGroup, replay: Replay
 }
 
 /** What the next group must know of a wave. */
-export interface WaveSummary {
-  /** Whether the wave's group had several steps. */
-  readonly hasBranches: boolean
-  readonly hasFailure: boolean
-  /** Whether one of the failures is a `Cancelled`. */
-  readonly isCancelled: boolean
-  /** Whether the wave is after the order mark. Also set once the function's error has cancelled steps, which stores none. */
-  readonly isAfterOrderMark: boolean
-}
-
-/** One call of `flow.step`. */
-export interface GroupStep {
-  readonly operation: StepOperation
-  readonly code: StepCode
-  /** Gives the code the step's result. */
-  readonly answer: (result: OperationResult) => void
-  /** Set when the step has ended. A replayed step has its result from the start. */
-  result: OperationResult | undefined
-}
-
-export function hasFailed({ result }: GroupStep): boolean {
-  return result !== undefined && 'error' in result
-}
-
-export function isShielded({ operation }: GroupStep): boolean {
-  return operation.scopes[0] !== RUN_SCOPE
-}
-
-/**
- * Whether a step was stored after an order mark. Steps before any mark are answered as in release 0.6.0. The driver stores
- * `ORDER_MARK` with the first group that has several steps or holds a shield.
- */
-export function isAfterOrderMark({ result }: GroupStep): boolean {
-  return result?.order !== undefined
+export interface WaveSummary extends WaveFacts {
+  readonly rules: WaveRules
 }
 
 /** A step by itself is a group of one. */
@@ -92,7 +59,7 @@ export class StepGroup {
   phase: Phase = 'opened'
   /** Set, in any phase, if the code will not use the results. No further attempt then begins. */
   isAbandoned = false
-  /** Set if a shield waits for this group, and release 0.6.0 would begin that shield at another point. */
+  /** Set if a shield waits for this group, and would begin at another point in a replay without the order mark. */
   holdsShield = false
   /** When the first and the last step were called, by `performance.now()`. */
   readonly #firstAt = performance.now()

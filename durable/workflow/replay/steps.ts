@@ -1,26 +1,19 @@
 // Forms groups of the steps that a workflow's code calls, and answers them in an order that every replay repeats. Read
-// step-group.ts first: it has the terms and the phases.
+// step-group.ts first: it has the terms and the phases. wave-rules.ts has the order.
 //
-// A wave's steps are answered in the order of their ends, and the code reacts to each before it gets the next. Outside a
-// race, the first failure comes together with all that ended after it, so that a `catch` knows what it has to undo.
-// The groups that earlier releases have stored keep their order:
-//
-//   stored wave                        order of its answers
-//   before any order mark              the successes as they were called. Failures beside them are held.
-//   by 0.7.0, in what may be a race    one at a time, as the steps ended
-//   by 0.7.0, otherwise                the successes before the first failure, the failures, the other successes
-//
-// A *held* failure or `flow.shield` waits for the other branches: usually until a turn has brought no further step.
+// A *held* `flow.shield` waits for the other branches: usually until a turn has brought no further step.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { Cancelled } from '../../../node/errors/errors.ts'
-import { numberOf } from '../../kind/run-names.ts'
 import { currentBranch, showCallSite } from '../format/call-site.ts'
+import { type GroupStep, hasFailed, isShielded } from './group-step.ts'
 import { HeldShields } from './held-shields.ts'
 import type { OperationResult } from '../format/journal.ts'
+import * as older from './older-orders.ts'
 import { afterMicrotasks, type DecidedRace, type PromiseWatch } from './promise-watch.ts'
 import type { Replay } from './replay.ts'
-import { type GroupStep, hasFailed, isAfterOrderMark, isShielded, StepGroup, type WaveSummary } from './step-group.ts'
+import { StepGroup, type WaveSummary } from './step-group.ts'
+import type { Part } from './wave-rules.ts'
 
 /** A replay waits this long for the rest of a stored group, plus twice the time that its calls first took. @limit Internal */
 const GATHER_MS = 1_000
@@ -32,9 +25,6 @@ const MAX_SHIELD_WAVES = 5
 
 export const RACE_CURE =
   'race single steps right after their calls, or race children with flow.nursery(name, body, { first: true })'
-
-/** Steps that are answered in one microtask. */
-type Part = readonly GroupStep[]
 
 interface StepsHost {
   /** Resolves when the operations before a group have ended. */
@@ -60,14 +50,13 @@ export class Steps {
   readonly #replay: Replay
   readonly #watch: PromiseWatch
   readonly #host: StepsHost
-  /** Failed steps from before the order mark, which wait until no branch has a further successful step. */
-  readonly #heldFailures: GroupStep[] = []
+  #heldFailures = new older.HeldFailures()
   #heldShields = new HeldShields()
   /** Set once shields have been released one after another. The next step stores the order mark, so that replays do the same. */
   #hasOrderedShields = false
   /** Set once gathering has timed out, which means that changed code has taken a stored group apart. */
   #hasSplitGroup = false
-  #lastWave: WaveSummary = { hasBranches: false, hasFailure: false, isCancelled: false, isAfterOrderMark: false }
+  #lastWave: WaveSummary = { hasBranches: false, hasFailure: false, isCancelled: false, rules: older.rulesOf([]) }
   /** Set after a wave that may have left other branches at work. */
   #holdsNewShields = false
   #cancelledWaves = 0
@@ -125,7 +114,7 @@ export class Steps {
   /** Answers no further wave, and begins no further attempt. */
   abandon(): void {
     this.group?.abandon()
-    this.#heldFailures.length = 0
+    this.#heldFailures = new older.HeldFailures()
     this.#heldShields = new HeldShields()
   }
 
@@ -136,15 +125,13 @@ export class Steps {
     return group
   }
 
-  /**
-   * Whether a shield that began now would overtake the open group. Shields that begin side by side do not wait for each
-   * other. Before the order mark, a replayed shield does not wait either, because release 0.6.0 began it at once.
-   */
+  /** Whether a shield that began now would overtake the open group. */
   #shieldWouldOvertake({ steps, phase }: StepGroup): boolean {
     if (phase === 'running') return true
-    const isOld =
-      this.#replay.isBeforeOrderMark || steps.some((step) => step.result !== undefined && !isAfterOrderMark(step))
-    return !isOld && (this.#watch.followsCombinator || !steps.every(isShielded))
+    if (older.beginsShieldAtOnce(this.#replay, steps)) return false
+    // Shields that begin side by side do not wait for each other.
+    const isBesideShields = steps.every(isShielded) && !this.#watch.followsCombinator
+    return !isBesideShields
   }
 
   /** Takes a group through the phases that step-group.ts lists. */
@@ -164,17 +151,17 @@ export class Steps {
 
   /** Waits until each branch has called its next step or has thrown. No step may begin while a failure is ending the function. */
   async #yieldToCode(group: StepGroup): Promise<void> {
-    const { lastWave } = group
     await this.answering
-    await (lastWave.hasFailure ? nextTurn() : afterMicrotasks())
-    // Held shields need not wait for this group in two cases. After a cancel, steps outside shields have no effect. And a
-    // shield that races against the group would lose by waiting.
-    const hasNoEffect = lastWave.isCancelled && lastWave.isAfterOrderMark && !group.steps.some(isShielded)
-    const isRacing = this.#watch.isRacing || this.#replay.gathersOldRace
-    const isShieldRacing = group.holdsShield && isRacing && this.#hasShieldInBranch
-    if (!hasNoEffect && !isShieldRacing) return
+    await (group.lastWave.hasFailure ? nextTurn() : afterMicrotasks())
+    if (!hasNoEffect(group) && !this.#racesAgainstShield(group)) return
     this.#releaseNext()
     await afterMicrotasks()
+  }
+
+  /** Whether a held shield races against a group. It would lose by waiting for that group. */
+  #racesAgainstShield({ holdsShield }: StepGroup): boolean {
+    if (!holdsShield || !this.#hasShieldInBranch) return false
+    return this.#watch.isRacing || older.gathersStoredRace(this.#replay)
   }
 
   /**
@@ -236,40 +223,36 @@ export class Steps {
       if (step.result === undefined) this.add(step)
       else this.#host.onResult(step.result)
     }
-    if (this.#lastWave.isAfterOrderMark) {
-      this.#countWaveForShields(wave)
-      this.answering = this.#answerInParts([...this.#heldFailures.splice(0), ...wave])
-    } else this.#answerBeforeOrderMark(wave)
+    const { partsOf } = this.#lastWave.rules
+    this.#countWaveForShields()
+    if (partsOf === undefined) this.#answerAtOnce(this.#heldFailures.filter(wave))
+    else this.answering = this.#answerInParts([...this.#heldFailures.take(), ...wave], partsOf)
     if (this.#holdsAny) void this.#releaseUnlessStepsFollow()
   }
 
   /** Records what the steps and shields that follow a wave must wait for. */
   #recordWave(wave: readonly GroupStep[], hasBranches: boolean): void {
-    const failures = [...this.#heldFailures, ...wave.filter(hasFailed)]
+    const failures = [...this.#heldFailures.steps, ...wave.filter(hasFailed)]
     const hasFailure = failures.length > 0
     const isCancelled = failures.some(({ result }) => result!.error instanceof Cancelled)
-    const isAfterMark = this.#cancelledWaves > 0 || wave.some(isAfterOrderMark)
-    const mayHaveOtherBranches = hasBranches || hasFailure
-    this.#lastWave = { hasBranches, hasFailure, isCancelled, isAfterOrderMark: isAfterMark }
+    const rules = older.rulesOf(wave, this.#cancelledWaves > 0)
+    this.#lastWave = { hasBranches, hasFailure, isCancelled, rules }
     this.#watch.mayHaveStragglers ||= hasBranches && hasFailure
-    this.#holdsNewShields = isAfterMark ? mayHaveOtherBranches || this.#holdsAny : mayHaveOtherBranches && !isCancelled
+    this.#holdsNewShields = rules.holdsNewShields(this.#lastWave, this.#holdsAny)
   }
 
-  #countWaveForShields(wave: readonly GroupStep[]): void {
-    // Release 0.7.0 has also taken an unused promise for a join of branches.
-    if (!this.#hasShieldInBranch || (wave.some(isInOrderOfEnds) && !this.#watch.hasUsedCombinator)) return
+  #countWaveForShields(): void {
+    if (!this.#hasShieldInBranch || !this.#lastWave.rules.countsForShields(this.#watch)) return
     // The shield will begin beside other branches. A sleep or another wait inside it must let those branches finish first.
     this.#watch.mayHaveStragglers = true
     this.#heldShields.countWave()
   }
 
-  /** Answers a wave after the order mark. The code reacts to each part before it gets the next. */
-  async #answerInParts(wave: readonly GroupStep[]): Promise<void> {
+  async #answerInParts(wave: readonly GroupStep[], partsOf: (wave: readonly GroupStep[]) => Part[]): Promise<void> {
     for (const step of wave) this.#host.onAnswer(step)
-    const byEnd = sortByEnd(wave)
-    if (wave.some(isInOrderOfEnds)) await this.#answerFairly(partsOf(byEnd))
-    else if (wave.some(mayHaveRaced)) await this.#answerFairly(byEnd.map((step) => [step]))
-    else for (const part of splitAtFailure(wave, byEnd)) await this.#answerPart(part)
+    const parts = partsOf(wave)
+    if (this.#lastWave.rules.mayDecideRace(wave)) await this.#answerFairly(parts)
+    else for (const part of parts) await this.#answerPart(part)
     // A shield decides what to undo, so it comes after the answers.
     if (this.#heldShields.releaseDue()) {
       this.#watch.recordAnswer()
@@ -306,13 +289,6 @@ export class Steps {
     await afterMicrotasks()
   }
 
-  /** Answers a wave at once, but holds its failures if it also has successes. Only release 0.6.0 has stored such a mixed wave. */
-  #answerBeforeOrderMark(wave: readonly GroupStep[]): void {
-    const successes = wave.filter((step) => !hasFailed(step))
-    for (const step of wave.filter(hasFailed)) this.#heldFailures.push(step)
-    this.#answerAtOnce(successes.length > 0 ? successes : this.#heldFailures.splice(0))
-  }
-
   #answerAtOnce(steps: readonly GroupStep[]): void {
     this.#watch.recordAnswer()
     for (const step of steps) {
@@ -327,7 +303,7 @@ export class Steps {
   }
 
   get #holdsAny(): boolean {
-    return this.#heldFailures.length + this.#heldShields.size > 0
+    return this.#heldFailures.steps.length + this.#heldShields.size > 0
   }
 
   /** Releases held shields and failures, turn by turn, until the code calls a step. That step's wave calls this again. */
@@ -342,52 +318,22 @@ export class Steps {
 
   /** Shields go first, because a failure may lead to a `catch` around them. */
   #releaseNext(): void {
-    if (this.#heldShields.size === 0) return this.#answerAtOnce(this.#heldFailures.splice(0))
+    if (this.#heldShields.size === 0) return this.#answerAtOnce(this.#heldFailures.take())
     this.#watch.recordAnswer()
-    if (this.#releasesShieldsTogether) return this.#heldShields.releaseAll()
+    if (older.releasesShieldsTogether(this.#replay, this.#lastWave.rules, this.#hasShieldInBranch))
+      return this.#heldShields.releaseAll()
     this.#heldShields.releaseNext()
     this.#hasOrderedShields ||= this.#heldShields.size > 0
   }
-
-  /** Release 0.6.0 begins all held shields at once. A run without the order mark keeps to that while no shield is an outer one. */
-  get #releasesShieldsTogether(): boolean {
-    return this.#replay.isBeforeOrderMark || (!this.#lastWave.isAfterOrderMark && this.#hasShieldInBranch)
-  }
 }
 
-/** In a wave that release 0.7.0 has ended, the steps before its mark count as ended in the order of their calls. */
-function sortByEnd(wave: readonly GroupStep[]): GroupStep[] {
-  const isExact = wave.some(isInOrderOfEnds)
-  const positionOf = (step: GroupStep): number => (isExact || isAfterOrderMark(step) ? (step.result!.position ?? 0) : 0)
-  return wave.toSorted((a, b) => positionOf(a) - positionOf(b))
+/** Whether held shields need not wait for a group. After a cancel, steps outside shields have no effect. */
+function hasNoEffect({ lastWave, steps }: StepGroup): boolean {
+  return lastWave.isCancelled && lastWave.rules.skipsCancelledGroup && !steps.some(isShielded)
 }
 
-function partsOf(byEnd: readonly GroupStep[]): Part[] {
-  const failureAt = byEnd.some(({ result }) => result!.group?.[3] === true) ? -1 : byEnd.findIndex(hasFailed)
-  if (failureAt === -1) return byEnd.map((step) => [step])
-  return [...byEnd.slice(0, failureAt).map((step) => [step]), byEnd.slice(failureAt)]
-}
-
-/** The order of release 0.7.0: the successes that ended before the first failure, and the rest with the failures in front. */
-function splitAtFailure(byCall: readonly GroupStep[], byEnd: readonly GroupStep[]): Part[] {
-  const failures = byEnd.filter(hasFailed)
-  const earlier = new Set(failures.length === 0 ? byCall : byEnd.slice(0, byEnd.indexOf(failures[0]!)))
-  const later = byCall.filter((step) => !earlier.has(step) && !hasFailed(step))
-  return [byCall.filter((step) => earlier.has(step)), [...failures, ...later]]
-}
-
-function isInOrderOfEnds({ result }: GroupStep): boolean {
-  return result?.order === 'ends'
-}
-
-/** Only for a step that release 0.7.0 has stored. */
-function mayHaveRaced({ result }: GroupStep): boolean {
-  return result?.group?.[3] !== undefined
-}
-
-/** Release 0.7.0 has not stored this, so any later step of a name in its races counts. */
 function isNumberedByEnds(step: GroupStep): boolean {
-  return step.result?.group?.[4] ?? (mayHaveRaced(step) && numberOf(step.operation.id) > 1)
+  return step.result?.group?.[4] ?? older.mayBeNumberedByEnds(step)
 }
 
 function isCancellable(step: GroupStep): boolean {

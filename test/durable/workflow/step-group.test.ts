@@ -1,4 +1,4 @@
-// Pins the tables in step-group.ts and steps.ts. Stored runs replay by these turns and orders.
+// Pins the tables in step-group.ts and older-orders.ts. Stored runs replay by these turns and orders.
 import { afterEach, expect, test, vi } from 'vitest'
 import type { Definition } from '../../../durable/kind/workflow-definition.ts'
 import { Journal, type OperationResult } from '../../../durable/workflow/format/journal.ts'

@@ -19,14 +19,17 @@ beforeEach(withoutAudits)
 /** Leaves jobs of the tenant `acme` that wait in its row, with the workflow paused and no replica. */
 async function leaveJobs(count: number, limits: WorkflowLimits, tenantRow: object, work: (key: string) => unknown) {
   const store = sharedStore()
-  const job = declare('job', (flow) => flow.step('work', () => work(flow.key)), { limits: { by: () => 'acme', ...limits } })
+  const job = declare('job', (flow) => flow.step('work', () => work(flow.key)), {
+    limits: { by: () => 'acme', ...limits },
+  })
   const served = await serve([job], { store: store.url })
   await served.act(async () => {
     await job.pause()
     for (const key of range(count)) await job.get(`${key}`).start()
   })
   await served.replicas[0]!.leave()
-  for (const key of range(count)) await changeRow(pathOf('job', `${key}`), { isDispatched: undefined, order: undefined })
+  for (const key of range(count))
+    await changeRow(pathOf('job', `${key}`), { isDispatched: undefined, order: undefined })
   await changeRow(TENANT_ROW, tenantRow)
   return { ...served, job }
 }
@@ -54,7 +57,12 @@ test('a migration that fails midway is finished later, and the jobs keep their o
     begun.push(key)
     await held.pass()
   }
-  const { act, start, job } = await leaveJobs(12, { atOnce: 2 }, { queue: { holders: [['0', 'slot']], begun: [] } }, work)
+  const { act, start, job } = await leaveJobs(
+    12,
+    { atOnce: 2 },
+    { queue: { holders: [['0', 'slot']], begun: [] } },
+    work,
+  )
   const store = openShared()
   const commit = store.commit.bind(store)
   let hasFailed = false
