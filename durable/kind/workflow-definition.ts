@@ -137,7 +137,7 @@ function changesOf({ added = {}, removed = [], renamed = {} }: WorkflowChanges =
     const [old, name] = [chain[0]!, chain.at(-1)!]
     if (removed.includes(old))
       throw new InvalidArgument(`changes has '${old}' both as renamed and as removed: keep only one of them`)
-    formerNames.set(name, [...(formerNames.get(name) ?? []), old])
+    formerNames.getOrInsert(name, []).push(old)
     // Old runs go on using the old name.
     if (values.has(name)) values.set(old, values.get(name))
     if (gone.has(name)) gone.add(old)

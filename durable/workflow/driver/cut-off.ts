@@ -24,8 +24,7 @@ export function abortStepsWhenCutOff(options: CutOffOptions): void {
   const cutOff = new Map<string, number>()
   const check = (workflow: string): void => {
     if (!isCutOff(options, workflow)) return void cutOff.delete(workflow)
-    const since = cutOff.get(workflow) ?? performance.now()
-    cutOff.set(workflow, since)
+    const since = cutOff.getOrInsert(workflow, performance.now())
     if (performance.now() - since < CUT_OFF_MS) return
     const count = drivers.abortSteps(workflow)
     if (count > 0)

@@ -147,8 +147,7 @@ export class Drivers {
 
   /** Lends the emitted values of a run until the returned function is called. */
   useEmissions(path: string): readonly [Emissions, () => void] {
-    const emissions = this.#emissions.get(path) ?? new Emissions()
-    this.#emissions.set(path, emissions)
+    const emissions = this.#emissions.getOrInsertComputed(path, () => new Emissions())
     emissions.references += 1
     const release = (): void => {
       emissions.references -= 1
@@ -246,15 +245,12 @@ export class Drivers {
   }
 
   #permitsOf(kind: Kind): Semaphore {
-    const permits = this.#permits.get(kind) ?? new Semaphore(kind.workflow!.perReplica, Infinity, Error)
-    this.#permits.set(kind, permits)
-    return permits
+    return this.#permits.getOrInsertComputed(kind, () => new Semaphore(kind.workflow!.perReplica, Infinity, Error))
   }
 
   #countEnd({ name }: Kind, status: Finish['status']): void {
-    const counts = this.ended.get(name) ?? { done: 0, failed: 0, cancelled: 0 }
+    const counts = this.ended.getOrInsert(name, { done: 0, failed: 0, cancelled: 0 })
     counts[status] += 1
-    this.ended.set(name, counts)
   }
 
   #checkServed(workflow: string): void {

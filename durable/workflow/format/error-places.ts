@@ -30,7 +30,7 @@ export class ErrorPlaces {
 
   /** Keeps the first place of an error, which is the innermost. */
   record(error: unknown, place: string | undefined): void {
-    if (isObject(error) && !this.#places.has(error)) this.#places.set(error, place)
+    if (isObject(error)) this.#places.getOrInsert(error, place)
   }
 
   /** Returns a text such as `order.ts:12`, or `after order.ts:11` if only the last operation is known. */

@@ -316,9 +316,11 @@ export class Journal {
         for (const [name, { length }] of this.#signals) this.#takeSignals(name, length - (entry.unread.get(name) ?? 0))
         return
       case 'signal':
-        return pushTo(this.#signals, entry.name, { value: entry.value, page, number: this.#signalsRead++ })
+        this.#signals.getOrInsert(entry.name, []).push({ value: entry.value, page, number: this.#signalsRead++ })
+        return
       case 'child':
-        return pushTo(this.#children, entry.nursery, entry)
+        this.#children.getOrInsert(entry.nursery, []).push(entry)
+        return
       case 'undone':
         return this.#recordUndone(firstTryOf(entry.id), entry.signal)
       case 'retry':
@@ -339,10 +341,4 @@ export class Journal {
 export function withExtras(entry: OperationEntry): OperationEntry {
   if (entry.extras !== undefined) restoreExtras(entry.extras, baseNameOf(entry.id), entry.value ?? entry.error)
   return entry
-}
-
-function pushTo<T>(lists: Map<string, T[]>, name: string, item: T): void {
-  const list = lists.get(name)
-  if (list === undefined) lists.set(name, [item])
-  else list.push(item)
 }

@@ -2,8 +2,8 @@
 // A copy has lost its class, so it is known by its shape.
 import { isObject } from '../../../node/errors/is-error.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
-import { ownObjects } from './is-client.ts'
-import { partsOf } from './result-copier.ts'
+import { isValueObject, ownObjects } from './is-client.ts'
+import { type Extra, partsOf } from './result-copier.ts'
 import { isSecretName } from './value-text.ts'
 
 /** Where the settings are in each copy that had credentials. */
@@ -23,6 +23,15 @@ export function decodeWithoutClients(bytes: Uint8Array): unknown {
       for (const key of Object.keys(part)) Reflect.deleteProperty(part, key)
   }
   return value
+}
+
+/** Finds the clients that a step has stored behind getters. A replay may still read those, but they do not leave the run. */
+export function findOldClients(extras: readonly Extra[]): Set<unknown> {
+  const owners = new Set(
+    extras.flatMap(([kind, all, , value]) => (kind === 'method' && value === undefined ? all : [])),
+  )
+  for (const [kind, [owner]] of extras) if (kind === 'conversion') owners.delete(owner!)
+  return new Set(owners.values().filter((owner) => !Array.isArray(owner) && !isValueObject(owner)))
 }
 
 function hasPartsOfClient(value: object): boolean {

@@ -45,7 +45,7 @@ const LISTS = ['Headers', 'URLSearchParams'] as const
 
 /**
  * A stored format. `value` is what a getter or a conversion gave, why something is lacking, or a list's entries. For methods
- * it is true, but release 0.6.0, which copied clients too, has left it out. A lack without keys is that of `toJSON`, and one
+ * it is true, or missing in an entry that may hold clients: see old-clients.ts. A lack without keys is that of `toJSON`, and one
  * without owners is that of every object in the outcome.
  */
 export type Extra = [
@@ -54,6 +54,25 @@ export type Extra = [
   keys: string[],
   value?: unknown,
 ]
+
+/** An object, and the place where the copier has found it. */
+interface Member {
+  readonly key: string
+  /** The key, or empty if that says nothing about the object. */
+  readonly name: string
+  readonly value: object
+  readonly holder: object | undefined
+  /** Whether it would be stored as an extra, and not as a field. */
+  readonly isExtra: boolean
+}
+
+type Guess = 'data' | 'client' | 'maybeClient'
+
+const REASON_OF_GUESS: Readonly<Record<Guess, string | undefined>> = {
+  data: undefined,
+  client: OF_CLIENT,
+  maybeClient: LIKE_CLIENT,
+}
 
 export class Copier {
   readonly #keepsInternals: boolean
@@ -228,14 +247,10 @@ export class Copier {
     return this.#reads > MAX_PARTS
   }
 
-  /**
-   * Why a value is not stored, or undefined if it is. Internals stay only in a field that a call could send whole,
-   * because earlier releases stored such fields.
-   */
+  /** Why a value is not stored, or undefined if it is. */
   #whyLeftOut(key: string, value: unknown, holder?: object, isExtra = false): string | undefined {
     if (typeof value === 'function' || typeof value === 'symbol') return `it is a ${typeof value}`
-    // A model's JSON names its data, as with the `_id` of Mongoose.
-    const name = holder !== undefined && this.#jsons.has(holder) && !this.#isBesideJson(holder, key, value) ? '' : key
+    const name = this.#nameToJudge(key, value, holder)
     if (isExtra && CREDENTIAL.test(name)) return 'it may be a secret'
     if (!isObject(value) || isLeaf(value) || this.#copies.has(value)) return undefined
     if (types.isPromise(value)) {
@@ -243,28 +258,51 @@ export class Copier {
       attempt(() => void Promise.prototype.then.call(value, undefined, () => {}))
       return UNREAD.promise
     }
-    if (!INTERNAL.test(name) && attempt(() => isResponseStream(value)) === true) return undefined
-    const isOfClient = attempt(() => isInternal(name, value)) !== false
-    const why = attempt(() => this.#whyClient(value, key, holder)) ?? OF_CLIENT
-    const internal = !INTERNAL.test(name) && attempt(() => isStream(value)) === true ? UNREAD.stream : OF_CLIENT
-    if (why !== false) return isOfClient ? internal : why
-    if (!isOfClient) return undefined
-    return !isExtra && this.#keepsInternals && isWhole(value) ? undefined : internal
+    return this.#whyObjectLeftOut({ key, name, value, holder, isExtra })
   }
 
-  /** Why an object counts as a client, or false. Data can have methods too, so the path from the result to the object decides. */
-  #whyClient(value: object, key: string, holder: object | undefined): string | false {
-    // Its headers and its URL are those of the caller.
-    if (hasTag(value, 'Request')) return OF_CLIENT
-    if (!isService(value)) return false
-    if (holder !== undefined && this.#isBesideJson(holder, key, value) && Object.hasOwn(holder, key)) return OF_CLIENT
-    if (isValueObject(value)) return false
-    if (isError(holder)) return isInstance(value) && !(Object.hasOwn(holder, key) && isWhole(value)) && OF_CLIENT
-    const isBehindGetter = this.#extras.length > 1
-    if (isBehindGetter) return !this.#prototypes.has(Object.getPrototypeOf(value)) && LIKE_CLIENT
-    if (!isInstance(value) || isWhole(value)) return false
-    return hasClientParts(value) ? OF_CLIENT : holder !== undefined && isInstance(holder) && LIKE_CLIENT
+  /** A model's JSON names its data, as with the `_id` of Mongoose. So such a key says nothing, and counts as empty. */
+  #nameToJudge(key: string, value: unknown, holder: object | undefined): string {
+    const isInJson = holder !== undefined && this.#jsons.has(holder) && !this.#isBesideJson(holder, key, value)
+    return isInJson ? '' : key
   }
+
+  /** Leaves out clients and internals. An object that throws when it is examined counts as both. */
+  #whyObjectLeftOut(member: Member): string | undefined {
+    const { name, value, isExtra } = member
+    const hasInternalName = INTERNAL.test(name)
+    if (!hasInternalName && attempt(() => isResponseStream(value)) === true) return undefined
+    const isOfInternals = attempt(() => isInternal(name, value)) ?? true
+    const guess = attempt(() => this.#guess(member)) ?? 'client'
+    if (!isOfInternals) return REASON_OF_GUESS[guess]
+    // Programs rely on the internals in a field that a call could send whole.
+    if (guess === 'data' && !isExtra && this.#keepsInternals && isWhole(value)) return undefined
+    return !hasInternalName && attempt(() => isStream(value)) === true ? UNREAD.stream : OF_CLIENT
+  }
+
+  /** Tells data from a client. Data can have methods too, so the path from the result to the object decides. */
+  #guess({ key, value, holder }: Member): Guess {
+    // Its headers and its URL are those of the caller.
+    if (hasTag(value, 'Request')) return 'client'
+    if (!isService(value)) return 'data'
+    if (holder !== undefined && this.#isBesideJson(holder, key, value) && Object.hasOwn(holder, key)) return 'client'
+    if (isValueObject(value)) return 'data'
+    if (isError(holder)) return guessInError(holder, key, value)
+    const isBehindGetter = this.#extras.length > 1
+    if (isBehindGetter) return this.#prototypes.has(Object.getPrototypeOf(value)) ? 'data' : 'maybeClient'
+    return guessInField(holder, value)
+  }
+}
+
+function guessInError(error: Error, key: string, value: object): Guess {
+  if (!isInstance(value)) return 'data'
+  return Object.hasOwn(error, key) && isWhole(value) ? 'data' : 'client'
+}
+
+function guessInField(holder: object | undefined, value: object): Guess {
+  if (!isInstance(value) || isWhole(value)) return 'data'
+  if (hasClientParts(value)) return 'client'
+  return holder !== undefined && isInstance(holder) ? 'maybeClient' : 'data'
 }
 
 function isStream(value: object): boolean {

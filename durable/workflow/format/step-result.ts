@@ -3,7 +3,7 @@
 import { InvalidArgument, LimitExceeded } from '../../../node/errors/errors.ts'
 import { isError, isObject } from '../../../node/errors/is-error.ts'
 import { setOwn } from '../../../rpc/codec/set-own.ts'
-import { isValueObject } from './is-client.ts'
+import { findOldClients } from './old-clients.ts'
 import { Copier, type Extra, HIDDEN, isPlainData, LIKE_CLIENT, NO_ROOM, partsOf, UNREAD } from './result-copier.ts'
 import type { Outcome } from './run.ts'
 
@@ -104,15 +104,6 @@ function jsonForm(model: object, json: unknown): () => unknown {
     for (const key of names) if (shared.has(key) || !stored.has(key)) setOwn(form, key, Reflect.get(model, key))
     return form
   }
-}
-
-/** Release 0.6.0 followed getters into clients. A replay may still read those, but they do not leave the run. */
-function findOldClients(extras: readonly Extra[]): Set<unknown> {
-  const owners = new Set(
-    extras.flatMap(([kind, all, , value]) => (kind === 'method' && value === undefined ? all : [])),
-  )
-  for (const [kind, [owner]] of extras) if (kind === 'conversion') owners.delete(owner!)
-  return new Set(owners.values().filter((owner) => !Array.isArray(owner) && !isValueObject(owner)))
 }
 
 /** Yields ever smaller forms of a value. */

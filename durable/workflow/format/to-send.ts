@@ -14,7 +14,7 @@ type Receiver = 'caller' | 'user' | 'run' | 'operator'
  * Returns a value as it leaves its run. A restored object has its getters as fields. A model is replaced by its JSON, except
  * for a run, whose code expects its own fields and types.
  *
- * @throws InvalidArgument if it lacks data. An operator's view, an error and a replay of 0.6.0 must not fail, so they get
+ * @throws InvalidArgument if it lacks data. An operator's view, an error and a replay must not fail, so they get
  * that error in place of the data.
  */
 export function toSend<T>(value: T, to: Receiver = 'caller'): T {

@@ -64,7 +64,7 @@ export class StartSorter {
     if (this.#early.size === 0) this.#timeouts.runAfter(START_ORDER_MS / 2)
     const since = performance.now()
     this.#early.set(at, { previous, request, since, until: since + START_ORDER_MS })
-    this.#followers.set(previous, (this.#followers.get(previous) ?? new Set<number>()).add(at))
+    this.#followers.getOrInsert(previous, new Set()).add(at)
     return true
   }
 
