@@ -19,6 +19,7 @@ export function describeDepotOn(database: Database, builds: Builds): void {
   describe('a mixed mesh', { timeout: INSTALL_MS }, () => {
     testSharing(database, builds)
     testLimits(database, builds)
+    testTurns(database, builds)
   })
 }
 
@@ -99,11 +100,47 @@ function testLimits(database: Database, { folder, newStore, startReplica }: Buil
 
       expect(begunJobs().toSorted()).toEqual(keys.toSorted())
       expectWithinAtOnce(readWitness(folder.path))
-      const { startedAt } = await letters.get('early0').read()
-      const inOneMinute = beginsOf(folder.path, 'letter').filter(({ at }) => at < startedAt!.getTime() + 60_000)
-      expect(inOneMinute.length).toBeLessThanOrEqual(LETTERS_PER_MINUTE)
+      await expectWithinLettersPerMinute(folder.path, 'early0')
     }, MESH)
   })
+}
+
+function testTurns(database: Database, { folder, newStore, startReplica }: Builds): void {
+  test(`keeps its limits while the two builds take turns as the dispatcher on ${database}`, async (context) => {
+    const store = await newStore(database, context)
+    const turns = [
+      [LAST_BUILD, 'SIGKILL'],
+      [THIS_BUILD, 'SIGKILL'],
+      [LAST_BUILD, 'SIGTERM'],
+      [THIS_BUILD, 'SIGTERM'],
+    ] as const
+    const jobsOfTurn = 150
+    const jobsBegunAt = (name: string) => beginsOf(folder.path, 'work').filter(({ replica }) => replica === name).length
+    openGate(folder.path)
+    await run(async () => {
+      for (const [index, [build, signal]] of turns.entries()) {
+        const name = `turn${index}`
+        await using replica = await startReplica(name, build, store, FIXTURE)
+        const portal = await waitForActor(name)
+        await portal.run(startLetters, keysOf(`${name} `, LETTERS_PER_MINUTE / 2))
+        await portal.run(startJobs, keysOf(`${TENANTS[0]}/${name} `, jobsOfTurn))
+        await expect.poll(() => jobsBegunAt(name), patiently).toBeGreaterThan(2 * AT_ONCE)
+        await replica.stop(signal)
+      }
+      await using _last = await startReplica('last', THIS_BUILD, store, FIXTURE)
+      await expect.poll(() => jobs.count({ where: { status: 'done' } }), patiently).toBe(turns.length * jobsOfTurn)
+
+      expectWithinAtOnce(readWitness(folder.path))
+      await expectWithinLettersPerMinute(folder.path, 'turn0 0')
+    }, MESH)
+  })
+}
+
+/** Counts the letters that have begun within a minute of the first one's start. */
+async function expectWithinLettersPerMinute(folder: string, firstKey: string): Promise<void> {
+  const { startedAt } = await letters.get(firstKey).read()
+  const inOneMinute = beginsOf(folder, 'letter').filter(({ at }) => at < startedAt!.getTime() + 60_000)
+  expect(inOneMinute.length).toBeLessThanOrEqual(LETTERS_PER_MINUTE)
 }
 
 /** Starts bursts of jobs through a replica, and returns their keys. */
