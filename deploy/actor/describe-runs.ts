@@ -3,9 +3,8 @@ import { hostIdIn } from '../../discovery/records/instance-group.ts'
 import { OPEN_STATUSES } from '../../durable/kind/run-state.ts'
 import { replicaState } from '../../durable/replica/replica-state.ts'
 import type { Replica } from '../../durable/replica/replica.ts'
-import { versionOf } from '../../durable/workflow/format/run.ts'
+import { RUN_VERSION } from '../../durable/workflow/format/run.ts'
 import type { Runs } from '../../durable/workflow/runs.ts'
-import { sampleOpenRuns } from '../../durable/workflow/check/trial-sample.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { OpenRuns } from '../builtins.ts'
@@ -20,11 +19,9 @@ export async function describeOpenRuns(runtime: ActorRuntime, peer: string, work
   const runs: Runs | undefined = replicaFor(runtime, peer)?.runs
   const finder = runs?.finder
   const kind = finder?.workflows.find(({ name }) => name === workflow)
-  const open = { count: 0, version: 0 }
+  const open = { count: 0, version: RUN_VERSION }
   if (finder === undefined || kind === undefined) return open
   for (const status of OPEN_STATUSES) open.count += await finder.count(kind, status)
-  for await (const { run } of sampleOpenRuns((query) => finder.find(kind, query)))
-    open.version = Math.max(open.version, versionOf(run))
   return open
 }
 
