@@ -59,6 +59,4 @@ export interface FieldLayout {
 export interface IndexingOptions {
   /** Takes a sentence for `greenroom doctor` on what holds the work up, or undefined when that is over. Default: none. */
   readonly onWait?: ((why: string | undefined) => void) | undefined
-  /** Whether a replica of an earlier release may still use its own indexes. `indexFields` is then called again later. Default: none does. */
-  readonly keepsOldIndexes?: (() => boolean) | undefined
 }

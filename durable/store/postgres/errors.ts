@@ -11,6 +11,8 @@ const NAME_PRIMARY = 'wait for the failover to end, or name the primary server i
 const FREE_CONNECTIONS = 'allow more connections on the server, or set a lower connection_limit in the URL'
 
 export const TOO_MANY_CONNECTIONS = '53300'
+/** The SQLSTATE of an entry that is too long for its index, among others. */
+export const LIMIT_EXCEEDED = '54000'
 
 /** Cures by SQLSTATE. None of these errors passes by itself. */
 const CURES: readonly (readonly [RegExp, string])[] = [
@@ -23,6 +25,7 @@ const CURES: readonly (readonly [RegExp, string])[] = [
   ],
   [/^(42P07|42723)/, "something else in this schema has that name, so choose another 'schema' in the URL"],
   [/^42703/, "it lacks a migration, so run 'greenroom entities migrate' as the owner of its tables"],
+  [/^54000/, "if that is an index of fields, run 'greenroom entities migrate' as the owner of the store's tables"],
   [/^2BP01/, 'drop the views that are built on it, and create them again afterwards'],
   [/^GR001/, 'upgrade greenroom'],
   [/^(GR002|3F000|42P01|42883)/, 'restore the database, or restart all replicas to use the new one'],
@@ -106,6 +109,11 @@ export function explain(error: unknown, url: string): StoreFailed {
   const why = hideUser(message, url)
   const cause = Object.assign(new Error(why), { code })
   return new StoreFailed(`the store ${showStore(url)} failed (${why}): ${cure}`, { cause, isTransient })
+}
+
+/** The SQLSTATE of an error that {@link explain} has made. */
+export function sqlStateOf(error: unknown): string | undefined {
+  return (error as { cause?: { code?: string } }).cause?.code
 }
 
 function isReadOnly(code: string, message: string, routine: string): boolean {

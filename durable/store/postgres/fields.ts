@@ -1,10 +1,9 @@
 // Queries in PostgreSQL. The fields are two columns of an entity's row, so they commit with it.
 import type { FoundRow } from '../match-rows.ts'
 import type { FieldLayout, IndexingOptions, StoreFilter, StoreQuery } from '../store-queries.ts'
-import { type FieldStore, StoreFailed } from '../store.ts'
+import type { FieldStore } from '../store.ts'
 import { IndexBuilder } from './index-builder.ts'
 import { indexForm, readIndexes } from './indexes.ts'
-import { hasLongFields, isRefusedByIndex } from './long-fields.ts'
 import type { Statements } from './pool.ts'
 import type { PostgresSchema } from './schema.ts'
 import { Select } from './select.ts'
@@ -56,26 +55,8 @@ export class PostgresFields implements FieldStore {
     return rows.map(({ kind }) => kind)
   }
 
-  async setFields(rows: Parameters<FieldStore['setFields']>[0]): Promise<void> {
-    try {
-      await this.#updateFields(rows)
-    } catch (error) {
-      if (!isRefusedByIndex(error)) throw error
-      await this.#updateFields(rows.filter((row) => !hasLongFields(row)))
-      throw new StoreFailed(
-        `the store ${this.#schema.location} still has an index of release 0.5.0, which cannot hold a long text: upgrade all replicas, or run 'greenroom entities migrate'`,
-        { cause: error },
-      )
-    }
-  }
-
-  async indexFields(layout: FieldLayout, options: IndexingOptions = {}): Promise<void> {
-    await this.#builder.apply(layout, options)
-    this.#indexes = undefined
-  }
-
   /** A locked row is being changed, so it is skipped, and this statement cannot deadlock with a commit. */
-  async #updateFields(rows: Parameters<FieldStore['setFields']>[0]): Promise<void> {
+  async setFields(rows: Parameters<FieldStore['setFields']>[0]): Promise<void> {
     const { name } = this.#schema
     // The insert always conflicts with the locked row. Unlike an update with a join, it never scans the table.
     const sql = `
@@ -86,6 +67,11 @@ export class PostgresFields implements FieldStore {
       where stored.rev = w.rev and ${isStoreIn(name)}
       on conflict (path) do update set fields_version = excluded.fields_version, fields = excluded.fields`
     await this.#readers.query(sql, [this.#id, JSON.stringify(rows)])
+  }
+
+  async indexFields(layout: FieldLayout, options: IndexingOptions = {}): Promise<void> {
+    await this.#builder.apply(layout, options)
+    this.#indexes = undefined
   }
 
   async #read<Row>({ index }: StoreFilter, sql: string, values: readonly unknown[]): Promise<Row[]> {

@@ -3,6 +3,7 @@ import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import type { FieldLayout, IndexingOptions } from '../store-queries.ts'
 import { StoreFailed } from '../store.ts'
+import { sqlStateOf } from './errors.ts'
 import { layoutChanges, NO_TIMEOUTS } from './layout.ts'
 import type { PostgresSchema } from './schema.ts'
 
@@ -55,8 +56,8 @@ export class IndexBuilder {
     }
   }
 
-  async #applyChanges(layout: FieldLayout, { keepsOldIndexes, onWait }: IndexingOptions): Promise<void> {
-    const changes = await layoutChanges(this.#schema.pool, this.#schema.name, layout, keepsOldIndexes)
+  async #applyChanges(layout: FieldLayout, { onWait }: IndexingOptions): Promise<void> {
+    const changes = await layoutChanges(this.#schema.pool, this.#schema.name, layout)
     if (changes.length === 0) return
     await this.#requireNoOtherBuild()
     const running = this.#runEach(changes)
@@ -113,10 +114,6 @@ export class IndexBuilder {
     const [blocker] = await pool.query<Session>(FIND_BLOCKER, [`${name}.entities`])
     return blocker && `the build waits for ${describeSession(blocker)}`
   }
-}
-
-function sqlStateOf(error: unknown): string | undefined {
-  return (error as { cause?: { code?: string } }).cause?.code
 }
 
 /** Names a transaction that something waits for, and the way to end it. */

@@ -1,12 +1,11 @@
 // The indexes of fields in PostgreSQL. An entry may have only 2,700 bytes, so it holds the start of each text. A column
 // before those says whether any of them was cut.
-//
-// Release 0.5.0 has indexed whole texts, and shared no index between kinds. Queries use its old indexes until they are
-// replaced, which takes a while in a large store.
 import { isSharedIndex } from '../index-use.ts'
 import { indexName, ownerOf, quoteText, tagOf } from '../query-sql.ts'
 import type { Statements } from './pool.ts'
 
+/** Ends the name of each index of this form. */
+export const INDEX_SUFFIX = '_2'
 /** A row without fields has version 0. */
 export const VERSION = 'coalesce(fields_version, 0)'
 /** The path in a form that the primary key cannot serve. Without statistics on fields, the planner would often scan that key. */
@@ -27,20 +26,16 @@ export interface IndexForm {
 /** @param index its fields. The one without any has the versions, and so finds the stale rows. */
 export function indexForm(kind: string, index: readonly string[]): IndexForm {
   const owner = ownerOf(kind, index)
-  // Release 0.5.0 drops the indexes that it does not know, unless their names end otherwise.
-  const name = indexName(owner, index, '_2')
-  const tag = `'/${tagOf(owner, index)}_2'`
+  const name = indexName(owner, index, INDEX_SUFFIX)
+  const tag = `'/${tagOf(owner, index)}${INDEX_SUFFIX}'`
   // No path begins with a slash.
   const always = `not starts_with(path, ${tag})`
   if (index.length === 0) return { name, predicate: always, columns: [KIND_PREFIX, `(${VERSION})`] }
   const columns = [isCutSql(index), ...index.map((field) => startSql(field, index)), INDEXED_PATH]
-  if (!isSharedIndex(index)) return { name, predicate: isOfKind(kind, tag), columns }
+  if (!isSharedIndex(index))
+    return { name, predicate: `split_part(path, '/', 1) in (${quoteText(kind)}, ${tag})`, columns }
   const hasFields = index.map((field) => `fields ? ${quoteText(field)}`)
   return { name, predicate: [...hasFields, always].join(' and '), columns: [KIND_PREFIX, ...columns] }
-}
-
-export function oldPredicate(kind: string, index: readonly string[]): string {
-  return isOfKind(kind, `'/${tagOf(kind, index)}'`)
 }
 
 export function fieldSql(name: string): string {
@@ -70,8 +65,4 @@ export async function readIndexes(pool: Statements, schema: string): Promise<Rea
     [`${schema}.entities`],
   )
   return new Map(rows.map(({ name, valid }) => [name, valid === 1]))
-}
-
-function isOfKind(kind: string, tag: string): string {
-  return `split_part(path, '/', 1) in (${quoteText(kind)}, ${tag})`
 }

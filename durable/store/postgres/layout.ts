@@ -1,7 +1,7 @@
 // Compares the indexes and the view of one kind's fields with what its code declares.
-import { indexName, quoteName, tagOf } from '../query-sql.ts'
+import { quoteName, tagOf } from '../query-sql.ts'
 import type { FieldLayout } from '../store-queries.ts'
-import { indexForm, readIndexes } from './indexes.ts'
+import { INDEX_SUFFIX, type IndexForm, indexForm, readIndexes } from './indexes.ts'
 import type { Pool } from './pool.ts'
 import { viewStatements } from './view.ts'
 
@@ -16,32 +16,26 @@ export const NO_TIMEOUTS = `select set_config(name, '0', false) from pg_settings
  * @param schema its quoted name
  * @throws StoreFailed
  */
-export async function layoutChanges(
-  pool: Pool,
-  schema: string,
-  layout: FieldLayout,
-  keepsOldIndexes: () => boolean = () => false,
-): Promise<string[][]> {
+export async function layoutChanges(pool: Pool, schema: string, layout: FieldLayout): Promise<string[][]> {
   const { kind } = layout
   const existing = await readIndexes(pool, schema)
-  const wanted = new Map([[], ...layout.indexes].map((index) => [indexName(kind, index), indexForm(kind, index)]))
-  const drop = (name: string): string => `drop index concurrently if exists ${schema}.${quoteName(name)};`
-
-  const changes = [await viewStatements(pool, schema, layout)]
-  for (const [oldName, { name, columns, predicate }] of wanted) {
-    const change: string[] = []
+  const wanted = [[], ...layout.indexes].map((index) => indexForm(kind, index))
+  const drop = (name: string): string[] => [`drop index concurrently if exists ${schema}.${quoteName(name)};`]
+  const build = ({ name, columns, predicate }: IndexForm): string[] => [
     // An interrupted build leaves an invalid index.
-    if (existing.get(name) === false) change.push(drop(name))
-    if (existing.get(name) !== true)
-      change.push(
-        `create index concurrently ${quoteName(name)} on ${schema}.entities (${columns.join(', ')})\n  where ${predicate};`,
-      )
-    if (existing.has(oldName) && !keepsOldIndexes()) change.push(drop(oldName))
-    changes.push(change)
-  }
+    ...(existing.has(name) ? drop(name) : []),
+    `create index concurrently ${quoteName(name)} on ${schema}.entities (${columns.join(', ')})\n  where ${predicate};`,
+  ]
 
-  const ofKind = new RegExp(`_${tagOf(kind)}_[0-9a-f]{8}(_2)?$`)
-  const isWanted = (name: string): boolean => wanted.has(name) || wanted.values().some((form) => form.name === name)
-  for (const name of existing.keys()) if (ofKind.test(name) && !isWanted(name)) changes.push([drop(name)])
+  const ofKind = new RegExp(`_${tagOf(kind)}_[0-9a-f]{8}(${INDEX_SUFFIX})?$`)
+  const unwanted = [...existing.keys()].filter(
+    (name) => ofKind.test(name) && !wanted.some((form) => form.name === name),
+  )
+  // Release 0.5.0 has indexed whole texts, under names without the suffix. Those indexes refuse a long text, so they go first.
+  const ofWholeTexts = unwanted.filter((name) => !name.endsWith(INDEX_SUFFIX))
+  const undeclared = unwanted.filter((name) => name.endsWith(INDEX_SUFFIX))
+  const missing = wanted.filter(({ name }) => existing.get(name) !== true)
+  const view = await viewStatements(pool, schema, layout)
+  const changes = [...ofWholeTexts.map(drop), view, ...missing.map(build), ...undeclared.map(drop)]
   return changes.filter((change) => change.length > 0)
 }

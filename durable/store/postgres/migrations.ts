@@ -61,8 +61,8 @@ interface FieldWords {
 const NO_FIELDS: FieldWords = { values: () => '', assignments: () => '', afterRows: '' }
 
 /**
- * The first entry of `timed` may have the fields by path, so the function keeps its arguments. Older releases send none,
- * and so leave the rows that they change without fields.
+ * The first entry of `timed` may have the fields by path, so the function keeps its arguments. A write that has none
+ * leaves its row without fields.
  */
 const WITH_FIELDS: FieldWords = {
   values: (path) =>

@@ -239,7 +239,7 @@ function parseService(text: string, service: string, file: string): Map<string, 
         `line ${index + 1} of ${file} is not valid`,
         'write NAME=VALUE with no space before the =, and name no other service',
       )
-    if (!parameters.has(name)) parameters.set(name, value!)
+    parameters.getOrInsert(name, value!)
   }
   return parameters
 }

@@ -5,7 +5,7 @@ import { lazyFields } from '../lazy-fields.ts'
 import { migrate, SCHEMA, type StoreSchema } from '../migrations.ts'
 import { type StoredTimer, StoreFailed, type StoreResult, type StoreWrite } from '../store.ts'
 import { prefixRange } from '../text-order.ts'
-import { hasLongFields, isRefusedByIndex } from './long-fields.ts'
+import { LIMIT_EXCEEDED, sqlStateOf } from './errors.ts'
 import { PostgresSchema } from './schema.ts'
 import { statementsFor, tablesIn } from './sql.ts'
 
@@ -68,8 +68,10 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
       const refused = new Set(row!.refused)
       return slice.paths.filter((path) => !refused.has(path))
     } catch (error) {
-      if (!isRefusedByIndex(error) || !writes.some(hasLongFields)) throw error
-      return await commitSlice(writes.map((write) => (hasLongFields(write) ? { ...write, fields: undefined } : write)))
+      if (sqlStateOf(error) !== LIMIT_EXCEEDED || writes.every(({ fields }) => fields === undefined)) throw error
+      if (writes.length > 1) return (await Array.fromAsync(writes, (write) => commitSlice([write]))).flat()
+      // An index that is still to be dropped must fail no call. Queries compute the missing fields, as for any stale row.
+      return await commitSlice([{ ...writes[0]!, fields: undefined }])
     }
   }
   await ask(sql.verify)

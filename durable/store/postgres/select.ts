@@ -2,25 +2,15 @@ import { STORE_PAGE, STORE_PAGE_BYTES } from '../format.ts'
 import { isSharedIndex, splitByValues } from '../index-use.ts'
 import { conditionsSql, type Dialect, orderSql, pathsSql, type Selection, withCursorAsBound } from '../query-sql.ts'
 import type { FieldCondition, StoreFilter, StoreQuery } from '../store-queries.ts'
-import { textAfter } from '../text-order.ts'
-import {
-  fieldSql,
-  INDEXED_PATH,
-  indexForm,
-  isCutSql,
-  KIND_PREFIX,
-  oldPredicate,
-  startLength,
-  startSql,
-  VERSION,
-} from './indexes.ts'
+import { prefixRange, textAfter } from '../text-order.ts'
+import { fieldSql, INDEXED_PATH, indexForm, isCutSql, KIND_PREFIX, startLength, startSql, VERSION } from './indexes.ts'
 
 export interface SelectOptions {
   readonly table: string
   readonly storeId: string
   /** A condition that checks the store's id, which is $1. */
   readonly guard: string
-  /** Whether the index is ready. Otherwise the statement suits the old one, or none. */
+  /** Whether the index is ready. Otherwise the statement reads the kind's rows by their keys. */
   hasIndex(kind: string, index: readonly string[]): boolean
 }
 
@@ -86,10 +76,8 @@ export class Select {
   /** @param parts together they select the same rows */
   #scans(selection: Selection, parts: readonly Selection[]): Scan[] {
     const { kind, index } = selection
-    if (index === undefined) return [this.#scanByKeys(selection)]
+    if (index === undefined || !this.#options.hasIndex(kind, index)) return [this.#scanByKeys(selection)]
     const whole = { ...this.#plain, path: INDEXED_PATH }
-    if (!this.#options.hasIndex(kind, index)) return [this.#scan(selection, whole, [oldPredicate(kind, index)])]
-
     const starts = {
       ...whole,
       field: (name: string) => (index.includes(name) ? startSql(name, index) : fieldSql(name)),
@@ -125,7 +113,7 @@ export class Select {
 
   /** The order makes the planner read the index of versions, in which it finds nothing at once. */
   #stalePaths({ kind, version, acceptsAnyVersion }: StoreFilter): string {
-    const ofKind = this.#options.hasIndex(kind, []) ? this.#inIndex(kind, []) : oldPredicate(kind, [])
+    const ofKind = this.#options.hasIndex(kind, []) ? this.#inIndex(kind, []) : this.#inPathsOf(kind)
     const tests = acceptsAnyVersion === true ? ['< 1'] : [`< ${Number(version)}`, `> ${Number(version)}`]
     const sides = tests.map(
       (test) => `(select path from ${this.#options.table}
@@ -138,6 +126,11 @@ export class Select {
   #inIndex(kind: string, index: readonly string[]): string {
     const { predicate } = indexForm(kind, index)
     return isSharedIndex(index) ? `${predicate} and ${KIND_PREFIX} = ${this.#bind(`${kind}/`)}` : predicate
+  }
+
+  #inPathsOf(kind: string): string {
+    const { from, to } = prefixRange(`${kind}/`)
+    return `path >= ${this.#bind(from)} and path < ${this.#bind(to)}`
   }
 
   #bind(value: unknown): string {

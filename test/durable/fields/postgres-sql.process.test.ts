@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { postgresMigrations } from '../../../durable/store/postgres/migrations.ts'
 import { recordedSql } from '../../../durable/store/migrations.ts'
+import { indexName } from '../../../durable/store/query-sql.ts'
 import { moveOnAfter } from '../../../index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -11,7 +12,7 @@ import { type Postgres, postgresProgram, startPostgres, whyNoPostgres } from '..
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { opened } from '../store/support.ts'
 import { untilRepaired } from './query-laws.ts'
-import { declareBookings, importStates, keysOf, manyStates, range, serve } from './support.ts'
+import { declareBookings, importStates, keysOf, manyStates, noise, range, serve } from './support.ts'
 
 useRuntimeDir()
 
@@ -163,6 +164,59 @@ describe.skipIf(whyNoPostgres() !== undefined)('fields in PostgreSQL', () => {
     await eventually('the warning ends', async () => (await second.warnings()) === '', 15_000)
     expect((await server.sql(INDEXES, url)).map(({ name }) => name).join()).not.toContain('status')
     expect(await greenroom('entities', 'migrate', '--sql', '--store', url)).toMatchObject({ code: 0, stdout: '' })
+  })
+
+  describe('with an index of whole texts, as release 0.5.0 has left it', () => {
+    const name = indexName('booking', ['status'])
+    const bookings = () => declareBookings({ indexes: [['status']] })
+    const hasIndex = async (url: string) => JSON.stringify(await server.sql(INDEXES, url)).includes(`${name}"`)
+    async function newStore(): Promise<string> {
+      const url = await server.newDatabase()
+      await importStates(await opened(url), manyStates(100))
+      await server.sql(
+        `create index ${name} on greenroom.entities (((fields ->> 'status') collate "C"), (path || ''))
+          where split_part(path, '/', 1) = 'booking'`,
+        url,
+      )
+      return url
+    }
+
+    it('get new indexes from the first replica, and then index a long text', async () => {
+      const url = await newStore()
+      const served = await serve(bookings(), url)
+      await eventually('it is replaced', async () => !(await hasIndex(url)) && (await validIndexes(url)) === 2, 15_000)
+      const status = noise(2_000)
+      await served.put('long', { status })
+      const stale = "select from greenroom.entities where path = 'booking/long' and fields is null"
+      expect([await served.count({ status }), await server.sql(stale, url)]).toEqual([1, []])
+    })
+
+    it('fail no call under a role that may not drop it, and the command drops it first', async () => {
+      const owners = await newStore()
+      const url = owners.replace('greenroom@', 'app@')
+      await server.sql(
+        `grant usage on schema greenroom to app; grant all on all tables in schema greenroom to app;
+        grant all on all functions in schema greenroom to app`,
+        url,
+      )
+      const served = await serve(bookings(), url)
+      await untilRepaired(await opened(owners))
+      const status = noise(2_000)
+      await Promise.all(range(20).map((n) => served.put(`new ${n}`, { status: n === 7 ? status : 'short' })))
+      const counts = async () =>
+        await Promise.all([status, 'short', 'unpaid'].map((one) => served.count({ status: one })))
+      expect(await counts()).toEqual([1, 19, 10])
+      const stale = "select path from greenroom.entities where starts_with(path, 'booking/') and fields is null"
+      expect(await server.sql(stale, url)).toEqual([{ path: 'booking/new 7' }])
+      await eventually('it names the cure', async () => (await served.warnings()).includes('entities migrate'))
+
+      const { stdout } = await greenroom('entities', 'migrate', '--sql', '--store', url)
+      expect(stdout.match(/^(drop|create) index/gm)).toEqual(['drop index', 'create index', 'create index'])
+      expect(await greenroom('entities', 'migrate', '--store', owners)).toMatchObject({ code: 0 })
+      expect([await hasIndex(url), await validIndexes(url)]).toEqual([false, 2])
+      await untilRepaired(await opened(owners))
+      expect(await counts()).toEqual([1, 19, 10])
+    })
   })
 
   it('let calls commit while queries are stuck, and a cancel end those', async () => {
