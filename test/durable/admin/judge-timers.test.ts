@@ -11,6 +11,8 @@ function judged(timerDelayMs: number, heldMs: number): string {
     failingTimers: 0,
     timerDelayMs,
     heldKeys,
+    parkedTimers: 0,
+    schedules: [],
   }
   return JSON.stringify(judgeTimers([share as never]))
 }
