@@ -63,8 +63,8 @@ export const DEPLOY_WITH_COMMAND = defineBuiltin({
 })
 
 /**
- * Replaces a deployment's instances by new ones of the same release. Returns notes for the user. Without a name it only
- * shows that the root is of 0.5.0 or later.
+ * Replaces a deployment's instances by new ones of the same release. Returns notes for the user. The last release probes a
+ * host with it, without a name.
  */
 export const RESTART_DEPLOYMENT = defineBuiltin({
   name: 'restartDeployment',
@@ -96,8 +96,8 @@ export const EXEC_IN_DEPLOYMENT = defineBuiltin({
 })
 
 /**
- * The values of a recorded release's variables, which shipped code could read from the disk anyway. Without arguments it
- * only shows that the root has `deployRelease`.
+ * The values of a recorded release's variables, which shipped code could read from the disk anyway. The last release
+ * probes a host with it, without arguments.
  */
 export const DEPLOYMENT_VARIABLES = defineBuiltin({
   name: 'deploymentVariables',
@@ -107,17 +107,6 @@ export const DEPLOYMENT_VARIABLES = defineBuiltin({
     ['id?', orElse(option.string(512))],
   ],
   result: returns<Variables>(),
-})
-
-/** `deployRelease` as 0.3.0 has it. Settings that such an order cannot name stay. Returns whether anything was started. */
-export const DEPLOY = defineBuiltin({
-  name: 'deploy',
-  needs: 'deploy',
-  args: [
-    ['order', unchecked<DeployOrder>()],
-    ['as?', unchecked<string>()],
-  ],
-  result: returns<boolean>(),
 })
 
 /** Removes a deployment and drains it, or only updates the record's list of hosts. Returns notes for the user. */
@@ -261,12 +250,10 @@ export const TRIAL_WARNING = defineBuiltin({
 
 export interface OpenRuns {
   readonly count: number
-  /** The highest among a sample of their rows. Release 0.5.0 reads only version 0. */
-  readonly version: number
 }
 
 /**
- * Returns `{ count, version }` of a workflow's open runs, where `version` is the highest of some rows. An entity has none.
+ * Returns the `{ count }` of a workflow's open runs. An entity has none.
  *
  * @needs membership, and `see` unless the caller is its host
  */

@@ -9,7 +9,6 @@ import {
   CATCH_UP,
   CHECK_TRIAL,
   COLLECT_GARBAGE,
-  DEPLOY,
   DEPLOY_RELEASE,
   DEPLOY_WITH_COMMAND,
   DEPLOYMENT_NAME,
@@ -47,7 +46,6 @@ export const deploy: Feature = {
     serve(DEPLOYMENTS, (runtime: ActorRuntime, _peer, name) => keepers.of(runtime)?.list(name) ?? []),
     serve(UNREADY_DEPLOYMENTS, async (runtime: ActorRuntime) => (await keepers.of(runtime)?.startUp.unready()) ?? []),
     serveWith(keeperOf, DEPLOY_RELEASE, ({ orders }, ...call) => orders.deploy(...call)),
-    serveWith(keeperOf, DEPLOY, async ({ orders }, ...call) => (await orders.deploy(...call)).hasStarted),
     serve(DEPLOY_WITH_COMMAND, (runtime: ActorRuntime, ...call) => keeperOf(runtime).orders.deployWithCommand(...call)),
     serveWith(keeperOf, RESTART_DEPLOYMENT, ({ orders }, ...call) => orders.restart(...call)),
     serve(EXEC_IN_DEPLOYMENT, async function* (runtime: ActorRuntime, ...call) {

@@ -75,7 +75,7 @@ function judgeHost(row: DeploymentRow): Finding {
     return warning(CHECK, what + why, 'the host keeps trying: remove the cause, or deploy again')
   if (isChanging(row)) return ok(CHECK, what)
   if (row.state === 'missing' && row.keep !== null)
-    return warning(CHECK, what + why, 'if this lasts, check the version and the grants of that host')
+    return warning(CHECK, what + why, 'if this lasts, check the grants of that host')
   if (row.behind && row.rollout?.outcome === 'failed' && !row.rollout.reverted)
     return warning(CHECK, what, 'the latest release has failed, so it does not spread: deploy a fix, or roll back')
   if (row.behind) return warning(CHECK, what, 'the host has missed a change: deploy again, or repeat the undeploy')

@@ -10,14 +10,14 @@ import { visible } from '../kit/output/text.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { printVersion } from './print-version.ts'
 import { ownPlatform } from '../../features/code/format/platform.ts'
-import { hasSettings, type Settings, type Variables } from '../../deploy/records/deployment.ts'
+import { type Settings, type Variables } from '../../deploy/records/deployment.ts'
 import { type Deployment, deploymentOf } from '../../deploy/status/merged-deployment.ts'
-import { findHost, selects } from '../../deploy/policy/placement.ts'
+import { findHost } from '../../deploy/policy/placement.ts'
 import { assignmentsOf } from '../../deploy/policy/plan.ts'
 import { readDeploymentName, whyNotVariables } from '../../deploy/records/shapes.ts'
-import { type ChosenRollout, chooseRollout } from '../../deploy/rollout/choose-rollout.ts'
+import { chooseRollout } from '../../deploy/rollout/choose-rollout.ts'
 import { DeployedCode } from '../../deploy/rollout/deployed-code.ts'
-import { type Hosts, requireRecent, requireUpgraded } from '../../deploy/rollout/hosts.ts'
+import type { Hosts } from '../../deploy/rollout/hosts.ts'
 import { releaseSender } from '../../deploy/rollout/send-release.ts'
 import { findSource, type Source } from '../../deploy/rollout/source.ts'
 import { chooseSettings } from './choose-settings.ts'
@@ -112,8 +112,6 @@ async function deployToHosts(request: Request, hosts: Hosts, meshView: MeshView)
   const variables = await chooseVariables(request.variables, deployment, meshView, { warn, stamp: rollout.draft.stamp })
   const draft = { ...rollout.draft, variableStamps: variables.stamps }
   const settings = { ...chosen.settings, variables: variables.listed }
-  if (source.isFolder || hasSettings(settings)) await requireUpgraded(meshView, hosts, rollout.placement.targets)
-  await requireRecentSettings(settings, rollout, hosts, meshView)
 
   const code = new DeployedCode(source, settings, warn)
   const releaseFor = releaseSender({ ...chosen, settings, code }, rollout, deployment, printer.onEvent)
@@ -149,22 +147,6 @@ function requireOwnDomains(name: string, { domains = [] }: Settings, { answers }
     if (taken === undefined || other.name === name) continue
     throw badOption(visible(`the deployment ${other.name} has the domain ${taken}: first deploy that one without it`))
   }
-}
-
-/** A host of 0.4.0 would drop these settings, also when it takes the release from a peer. */
-async function requireRecentSettings(
-  settings: Settings,
-  { placement }: ChosenRollout,
-  hosts: Hosts,
-  meshView: MeshView,
-): Promise<void> {
-  const { releaseCommand, assets, domains } = settings
-  const used = { '--assets': assets?.[0], '--release-command': releaseCommand, '--domain': domains }
-  const [flag] = Object.entries(used).find(([, value]) => value !== undefined) ?? []
-  if (flag === undefined) return
-  const { targets, keep } = placement
-  const spares = hosts.members.filter((host) => keep !== undefined && selects(keep.on, host))
-  await requireRecent(meshView, hosts, [...targets, ...spares], flag)
 }
 
 /** Another command may have reached only those hosts, and this one would then undo its settings. */

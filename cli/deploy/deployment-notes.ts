@@ -61,7 +61,7 @@ function instanceProblems({ health, problem }: DeploymentRow): (string | null)[]
 
 function activityProblem({ state, activity, keep }: DeploymentRow): string | null {
   if (activity === null) {
-    const needs = 'that needs a greenroom newer than 0.3.0, and under grants the rights see, code and deploy both ways'
+    const needs = 'under grants, that needs the rights see, code and deploy both ways'
     return state === 'missing' && keep !== null ? `it has not yet copied the release from a peer: ${needs}` : null
   }
   const { type, version, problem } = activity

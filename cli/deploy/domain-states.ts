@@ -3,7 +3,7 @@ import type { ProxyReport, Fault, FaultCode } from '../../deploy/proxy/proxy-rep
 import type { HostDeployments } from '../../deploy/status/merged-deployment.ts'
 import { PROXY_SILENT_MS, scaled } from '../../deploy/waits.ts'
 
-type Code = FaultCode | 'NO_PROXY' | 'PROXY_TOO_OLD' | 'PROXY_SILENT'
+type Code = FaultCode | 'NO_PROXY' | 'PROXY_SILENT'
 
 /** One domain at one proxy, as `greenroom deployments --json` prints it. */
 export interface DomainState {
@@ -26,8 +26,7 @@ const SEE_LOG = `see "journalctl -u 'greenroom-proxy@*'" on the proxy's machine`
 
 const REMEDIES = new Map(
   Object.entries({
-    NO_PROXY: "unless you have a proxy of your own or of 0.5.0, run 'sudo greenroom install --proxy' on a host",
-    PROXY_TOO_OLD: "upgrade greenroom there, and run 'sudo greenroom install' again",
+    NO_PROXY: "unless you have a proxy of your own, run 'sudo greenroom install --proxy' on a host",
     PROXY_SILENT: `if this lasts, ${SEE_LOG}`,
     PROXY_FAILED: SEE_LOG,
     CADDY_STOPPED: "run 'sudo systemctl start caddy' there; 'journalctl -u caddy' says why it has stopped",

@@ -10,7 +10,7 @@ import { passLines } from '../../nursery/process/actor-output.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import type { HostRef } from '../../deploy/policy/plan.ts'
 import { readExecRequest, type Terminal } from '../../deploy/records/exec-request.ts'
-import { portalTo, requireRecent } from '../../deploy/rollout/hosts.ts'
+import { portalTo } from '../../deploy/rollout/hosts.ts'
 import { type Deployment, deploymentOf, isSameRelease, statusOn } from '../../deploy/status/merged-deployment.ts'
 import type { DeployOptions } from './declare.ts'
 import { findName } from './find-typed.ts'
@@ -37,7 +37,6 @@ export async function exec(given: string, words: readonly string[], options: Dep
         `the command has run nowhere, because ${missed.join(', and ')}`,
       )
     const chosen = options.on === undefined ? [bestHost(running, deployment)] : running
-    await requireRecent(meshView, hosts, chosen, 'exec')
 
     const targets = chosen.map((host) => ({ host, portal: portalTo(meshView, hosts, host)! }))
     if (targets.length > 1 || output.json) return await runByLines(targets, deployment.name, words, output)

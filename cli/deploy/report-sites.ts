@@ -10,7 +10,6 @@ import { REPORT_PROXY } from '../../deploy/builtins.ts'
 import type { Serving } from '../../deploy/proxy/local-caddy.ts'
 import { type DomainReport, MAX_FAULT_TEXT, MAX_REPORTED_DOMAINS } from '../../deploy/proxy/proxy-report.ts'
 import type { Site } from '../../deploy/proxy/sites.ts'
-import { lacksBuiltin } from '../../deploy/records/lacks-builtin.ts'
 import type { Hosts, MeshAccess } from '../../deploy/rollout/hosts.ts'
 import { deploymentNames } from '../../deploy/status/deployment-rows.ts'
 import { domainsOf } from './domain-states.ts'
@@ -47,9 +46,9 @@ export async function reportSites(mesh: MeshAccess, id: string, update: Update):
     async (host) => await ask(mesh.portal(host), REPORT_PROXY, report),
     PROXY_REPORT_MS,
   )
-  // The commands name the hosts that are too old.
-  const failed = unanswered(sent).filter(({ error }) => !lacksBuiltin(error))
-  return failed.map(({ actor, silent }) => `${showName(actor)} was not told which domains are served: ${silent}`)
+  return unanswered(sent).map(
+    ({ actor, silent }) => `${showName(actor)} was not told which domains are served: ${silent}`,
+  )
 }
 
 function reportOn(domain: string, deployment: string, { wanted, omissions, serving }: Update): DomainReport {

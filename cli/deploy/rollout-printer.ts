@@ -4,7 +4,8 @@ import { visible } from '../kit/output/text.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { progressOf, showLeftOut, showUpload } from '../../features/code/progress.ts'
 import type { HostRef } from '../../deploy/policy/plan.ts'
-import type { OnEvent, Ordered, RolloutEvent } from '../../deploy/rollout/events.ts'
+import type { Ordered } from '../../deploy/records/deployment.ts'
+import type { OnEvent, RolloutEvent } from '../../deploy/rollout/events.ts'
 import type { RolloutRequest } from '../../deploy/rollout/roll-out.ts'
 import { statusOn } from '../../deploy/status/merged-deployment.ts'
 
@@ -87,8 +88,7 @@ export class RolloutPrinter {
 
   #uploading(event: EventOf<'uploading'>): void {
     const { id, name } = event.host
-    const report = this.#uploads.get(id) ?? progressOf(name, (line) => this.tell(line))
-    this.#uploads.set(id, report)
+    const report = this.#uploads.getOrInsertComputed(id, () => progressOf(name, (line) => this.tell(line)))
     report(event)
   }
 

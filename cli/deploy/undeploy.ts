@@ -4,7 +4,7 @@ import { operatorName } from '../../node/actor/operator-name.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { askAll, unanswered } from '../../nursery/inspect/ask-all.ts'
 import { UNDEPLOY } from '../../deploy/builtins.ts'
-import type { Change, UndeployOrder } from '../../deploy/records/deployment.ts'
+import type { Change } from '../../deploy/records/deployment.ts'
 import { type Deployment, deploymentOf } from '../../deploy/status/merged-deployment.ts'
 import { undeployChange } from '../../deploy/policy/changes.ts'
 import { distinctHosts, includesHost, isEligible } from '../../deploy/policy/placement.ts'
@@ -27,9 +27,8 @@ export async function undeploy(given: string, options: DeployOptions['undeploy']
     const change = changeOf(deployment, chosen, options.on !== undefined)
     const undeployed: HostRef[] = []
 
-    const order = async (record: HostRecord): Promise<void> => {
-      const { host } = record
-      const action = actionFor(record, chosen, deployment, hosts)
+    const order = async ({ host }: HostRecord): Promise<void> => {
+      const action = includesHost(chosen, host) ? 'remove' : 'update'
       const notes = readNotes(
         await ask(portalTo(meshView, hosts, host)!, UNDEPLOY, { ...change, action }, operatorName()),
       )
@@ -77,19 +76,6 @@ function changeOf(deployment: Deployment, chosen: readonly HostRef[], hasOn: boo
     hosts: hosts.filter((host) => !includesHost(chosen, host)),
     plan: undeployChange(name, { serial, stamp: nextStamp(plan, Date.now()) }, isWhole ? 'all' : chosen),
   }
-}
-
-function actionFor(
-  { host, status }: HostRecord,
-  chosen: readonly HostRef[],
-  deployment: Deployment,
-  hosts: Hosts,
-): UndeployOrder['action'] {
-  const isLeftOver = status.state === 'undeployed' && status.plan === undefined
-  if (!includesHost(chosen, host) && !isLeftOver) return 'update'
-  // A host that is away must later find a record with a higher serial than its own.
-  const isAnyAway = hosts.silent.length > 0 || deployment.hosts.some((one) => !includesHost(deployment.up, one))
-  return isAnyAway ? 'remember' : 'remove'
 }
 
 function describeMissed(chosen: readonly HostRef[], { name, up }: Deployment, hosts: Hosts): string[] {

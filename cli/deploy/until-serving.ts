@@ -7,7 +7,6 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { UNREADY_DEPLOYMENTS } from '../../deploy/builtins.ts'
 import { blocksReadiness, UNREADY, type Unready } from '../../deploy/records/unready.ts'
-import { lacksBuiltin } from '../../deploy/records/lacks-builtin.ts'
 
 /** How long `health` and systemd wait for the deployments of a host that has just started. @limit Internal */
 export const HOST_READY_MS = 120_000
@@ -17,7 +16,7 @@ const READY_POLL_MS = 200
 export async function untilServing(root: Portal, waitMs: number): Promise<Unready[]> {
   const deadline = performance.now() + waitMs
   for (;;) {
-    const unready = await askUnready(root)
+    const unready = shape.read(UNREADY, await ask(root, UNREADY_DEPLOYMENTS), (why) => new ProtocolError(why))
     if (!unready.some(blocksReadiness) || performance.now() >= deadline) return unready
     await pause(READY_POLL_MS, { scopes: [currentScope()] })
   }
@@ -32,14 +31,4 @@ export function showUnready({ name, state, problem }: Unready): string {
     down: 'does not serve on this host',
   }[state]
   return visible(`${name} ${what}${problem === undefined ? '' : `: ${problem.split('\n')[0]}`}`)
-}
-
-async function askUnready(root: Portal): Promise<Unready[]> {
-  try {
-    return shape.read(UNREADY, await ask(root, UNREADY_DEPLOYMENTS), (why) => new ProtocolError(why))
-  } catch (error) {
-    // A root before 0.5.0 counts as ready when it answers, as it always has.
-    if (lacksBuiltin(error)) return []
-    throw error
-  }
 }

@@ -1,16 +1,13 @@
 // Asks the hosts what the proxies have reported.
-import { hostIdIn } from '../../discovery/records/instance-group.ts'
 import type { MemberSnapshot } from '../../discovery/shell/snapshot.ts'
-import { showName } from '../../node/actor/show-name.ts'
 import { pause } from '../../node/async/wait-at-most.ts'
 import { ProtocolError } from '../../node/errors/errors.ts'
 import * as shape from '../../node/input/shapes.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
-import { type Answer, askAll, unanswered } from '../../nursery/inspect/ask-all.ts'
+import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { PROXY_REPORTS } from '../../deploy/builtins.ts'
 import { REPORTS, type ProxyReport } from '../../deploy/proxy/proxy-report.ts'
-import { lacksBuiltin } from '../../deploy/records/lacks-builtin.ts'
 import type { Hosts, MeshAccess } from '../../deploy/rollout/hosts.ts'
 import type { DeploymentRow } from '../../deploy/status/deployment-rows.ts'
 import { PROXY_POLL_MS, PROXY_VERDICT_MS, scaled } from '../../deploy/waits.ts'
@@ -66,25 +63,12 @@ export function answeringHosts({ members, answers }: Hosts): MemberSnapshot[] {
 }
 
 async function readProxies(mesh: MeshAccess, hosts: Hosts): Promise<Proxies> {
-  const answers = await askReports(mesh, answeringHosts(hosts))
+  const read = async (host: MemberSnapshot): Promise<ProxyReport[]> =>
+    shape.read(REPORTS, await ask(mesh.portal(host), PROXY_REPORTS), (why) => new ProtocolError(why))
+  const answers = await askAll(answeringHosts(hosts), read, PROXY_REPORT_MS)
   const oldestFirst = answers.flatMap(({ value }) => value ?? []).toSorted((a, b) => b.ageMs - a.ageMs)
   const newest = [...new Map(oldestFirst.map((report) => [report.id, report])).values()]
   if (newest.length > 0) return newest.toSorted((a, b) => a.name.localeCompare(b.name))
-
-  // An installed proxy has the release of the root on its machine, which need not accept code.
-  const roots = hosts.others.filter(({ groups }) => hostIdIn(groups) === undefined)
-  const old = unanswered([...answers, ...(await askReports(mesh, roots))]).filter(({ error }) => lacksBuiltin(error))
-  const names = old.map(({ actor }) => showName(actor)).join(', ')
-  if (old.length > 0) return { code: 'PROXY_TOO_OLD', why: `greenroom is too old on ${names} to tell a proxy's state` }
   if (answers.some(({ silent }) => silent === undefined)) return { code: 'NO_PROXY', why: 'no proxy has reported' }
   return { code: 'PROXY_SILENT', why: `no host has listed the proxies' reports: ${answers[0]?.silent}` }
-}
-
-async function askReports(
-  mesh: MeshAccess,
-  roots: readonly MemberSnapshot[],
-): Promise<Answer<MemberSnapshot, ProxyReport[]>[]> {
-  const read = async (root: MemberSnapshot): Promise<ProxyReport[]> =>
-    shape.read(REPORTS, await ask(mesh.portal(root), PROXY_REPORTS), (why) => new ProtocolError(why))
-  return await askAll(roots, read, PROXY_REPORT_MS)
 }

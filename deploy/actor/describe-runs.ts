@@ -3,7 +3,6 @@ import { hostIdIn } from '../../discovery/records/instance-group.ts'
 import { OPEN_STATUSES } from '../../durable/kind/run-state.ts'
 import { replicaState } from '../../durable/replica/replica-state.ts'
 import type { Replica } from '../../durable/replica/replica.ts'
-import { RUN_VERSION } from '../../durable/workflow/format/run.ts'
 import type { Runs } from '../../durable/workflow/runs.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -19,7 +18,7 @@ export async function describeOpenRuns(runtime: ActorRuntime, peer: string, work
   const runs: Runs | undefined = replicaFor(runtime, peer)?.runs
   const finder = runs?.finder
   const kind = finder?.workflows.find(({ name }) => name === workflow)
-  const open = { count: 0, version: RUN_VERSION }
+  const open = { count: 0 }
   if (finder === undefined || kind === undefined) return open
   for (const status of OPEN_STATUSES) open.count += await finder.count(kind, status)
   return open

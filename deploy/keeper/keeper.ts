@@ -146,7 +146,7 @@ export class Keeper {
     const runtime = this.#runtime
     const isShared = recorded.some((name) => {
       const { hosts, plan } = this.deployer.records.get(name)!
-      return plan?.rule?.keep !== undefined || hosts.some((host) => findHost([runtime.self], host) === undefined)
+      return plan.rule?.keep !== undefined || hosts.some((host) => findHost([runtime.self], host) === undefined)
     })
     const deadline = performance.now() + (isShared ? runtime.discovery.state.profile.joinWait : 0)
     await pollUntil(() => otherHosts(runtime).length > 0 || performance.now() >= deadline, MESH_BATCH_MS)
@@ -208,9 +208,10 @@ export class Keeper {
   }
 
   #reconcilerOf(name: string): Reconciler {
-    const reconciler = this.#reconcilers.get(name) ?? new Reconciler(name, this.deployer, this.transfers, this.#boots)
-    this.#reconcilers.set(name, reconciler)
-    return reconciler
+    return this.#reconcilers.getOrInsertComputed(
+      name,
+      () => new Reconciler(name, this.deployer, this.transfers, this.#boots),
+    )
   }
 
   /** The start goes on after a failure, because a host should run what it has. */
@@ -239,7 +240,7 @@ function runningStats(
 ): Pick<DeployStats['deployments'][number], 'release' | 'instances'> {
   const { current, health } = deployer.status(name)
   if (current === undefined) return { instances: [] }
-  const release = { number: current.rollout?.serial ?? current.serial, version: shortVersion(current.version) }
+  const release = { number: current.rollout.serial, version: shortVersion(current.version) }
   const unstarted = Array.from({ length: current.settings?.instances ?? 1 }, () => 'starting' as const)
   return { release, instances: health?.map(({ state }) => state) ?? unstarted }
 }

@@ -13,10 +13,8 @@ import type {
   StoredRecord,
 } from '../records/deployment.ts'
 import { acceptOrder, requireNewerSerial } from '../policy/accept-order.ts'
-import { assignChange } from '../policy/changes.ts'
 import { bringsCode, variablesIn, withoutReleases, withPlan } from '../policy/next-record.ts'
 import { isFor } from '../policy/next-step.ts'
-import { upgradeRelease, upgradeUndeploy, withRecordedSettings } from '../policy/older-release.ts'
 import { runReleaseCommand } from '../process/release-command.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
 import { ownPackage } from '../runtime/own-package.ts'
@@ -79,7 +77,7 @@ export class Orders {
     return await deployer.change(name, async (caller) => {
       const { variables } = deployer.requireRunning(name).context
       const release = deployer.records.get(name)!.current!
-      if (release.rollout?.outcome === 'on trial')
+      if (release.rollout.outcome === 'on trial')
         throw new GreenroomError(
           'DEPLOY_CONFLICT',
           `a release of ${name} is on trial: try again when its deploy has ended`,
@@ -101,8 +99,7 @@ export class Orders {
       const from = records.get(name)?.current
       await records.update(name, (before) => {
         requireNewerSerial(before, serial)
-        const plan = order.plan ?? upgradeUndeploy(order, before, Date.now())
-        const record = { ...withPlan(before, plan, ownHost(runtime)), serial }
+        const record = { ...withPlan(before, order.plan, ownHost(runtime)), serial }
         return action === 'update' ? record : withoutReleases(record)
       })
       if (action === 'update') return
@@ -115,12 +112,11 @@ export class Orders {
   async #deploy(order: DeployOrder, by: Operator, caller: CancelScope, progress?: CommandProgress): Promise<boolean> {
     const deployer = this.#deployer
     const { runtime, records } = deployer
-    const { name } = order
+    const { name, plan } = order
     const before = records.getOrEmpty(name)
     const from = before.current
-    const release = releaseOf(order, by, before)
+    const release = { ...order.release, by: by.name, at: Date.now() }
     const variables = variablesIn(before, release.settings?.variables?.id, order.variables)
-    const plan = order.plan ?? assignChange(name, release.rollout!, order.hosts)
     const accept = (record: StoredRecord, current: Release): StoredRecord =>
       acceptOrder(record, { release: current, variables }, plan, ownHost(runtime), this.#trials.closedRollout(name))
 
@@ -142,7 +138,7 @@ export class Orders {
       await runReleaseCommand(context, caller, progress.write)
       progress.markRan()
     }
-    const runCheck = (order.checksRuns ?? hasTrial(release)) ? { hosts: hostsOf(runtime, release) } : undefined
+    const runCheck = order.checksRuns ? { hosts: hostsOf(runtime, release) } : undefined
     await deployer.run(name, {
       release,
       variables,
@@ -156,19 +152,8 @@ export class Orders {
   }
 }
 
-function hasTrial({ rollout }: Release): boolean {
-  return rollout?.outcome === 'on trial' && rollout.isProven !== true && rollout.trialMs !== 0
-}
-
 /** The peer ids of the hosts that a release's rollout is for. */
 function hostsOf(runtime: ActorRuntime, { rollout }: Release): string[] {
-  const others = otherHosts(runtime).filter((host) => isFor(rollout!, host))
+  const others = otherHosts(runtime).filter((host) => isFor(rollout, host))
   return [runtime.self.id, ...others.map(({ id }) => id)]
-}
-
-function releaseOf(order: DeployOrder, by: Operator, before: StoredRecord): Release {
-  const release = { ...order.release, by: by.name, at: Date.now() }
-  return release.rollout === undefined
-    ? upgradeRelease(release, order.serial, before)
-    : withRecordedSettings(release, before)
 }

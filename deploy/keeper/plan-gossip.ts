@@ -116,7 +116,7 @@ export class PlanGossip {
   /** For a host that starts. Others may have started with it, and have yet to announce their digests. */
   async firstSync(): Promise<void> {
     const silent = shuffled(otherHosts(this.#deployer.runtime).filter((host) => announcedBy(host) === undefined))
-    // A failure is no news here: the host is of 0.3.0, or `sync` asks it later.
+    // A failure is no news here, because `sync` asks that host later.
     const asking = askAll(silent.slice(0, MAX_PEERS_TRIED), async (host) => await this.#pull(host), PEER_ANSWER_MS)
     await Promise.all([asking, this.sync.run()])
   }
@@ -175,13 +175,13 @@ export class PlanGossip {
   /** By digest. */
   #plans(): Map<string, Plan> {
     const { records } = this.#deployer
-    const plans = records.names().flatMap((name) => records.get(name)!.plan ?? [])
-    for (const plan of plans) if (!this.#digests.has(plan)) this.#digests.set(plan, hash(canonical(plan)))
-    return new Map(plans.map((plan) => [this.#digests.get(plan)!, plan]))
+    const plans = records.names().map((name) => records.get(name)!.plan)
+    const digestOf = (plan: Plan): string => this.#digests.getOrInsertComputed(plan, () => hash(canonical(plan)))
+    return new Map(plans.map((plan) => [digestOf(plan), plan]))
   }
 }
 
-/** The digest of a host's plans. Undefined if it has none, as on 0.3.0. */
+/** The digest of a host's plans. Undefined if it has none. */
 export function announcedBy({ groups }: Host): string | undefined {
   return groups.find((group) => group.startsWith(PLANS_GROUP))?.slice(PLANS_GROUP.length)
 }

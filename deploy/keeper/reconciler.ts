@@ -8,18 +8,11 @@ import { ask } from '../../rpc/functions/define-builtin.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { DEPLOYMENTS } from '../builtins.ts'
 import type { Deployer } from '../runtime/deployer.ts'
-import type { Activity, Release } from '../records/deployment.ts'
+import type { Activity, Release, StoredRecord } from '../records/deployment.ts'
 import { joinChange } from '../policy/changes.ts'
 import { describeVerdict } from '../policy/describe-verdict.ts'
 import { withMergedVariables } from '../policy/merge-variables.ts'
-import {
-  type PlannedRecord,
-  releaseFor,
-  withCurrent,
-  withoutCurrent,
-  withoutReleases,
-  withPlan,
-} from '../policy/next-record.ts'
+import { releaseFor, withCurrent, withoutCurrent, withoutReleases, withPlan } from '../policy/next-record.ts'
 import { missingReleases, newestSpreading, nextStep, type Situation, type Step } from '../policy/next-step.ts'
 import type { Host } from '../policy/placement.ts'
 import type { RunningRelease } from '../runtime/running-release.ts'
@@ -235,9 +228,9 @@ export class Reconciler {
     if (errors.length > 0) throw errors[0]
   }
 
-  async #update(change: (record: PlannedRecord, self: Host) => PlannedRecord): Promise<void> {
+  async #update(change: (record: StoredRecord, self: Host) => StoredRecord): Promise<void> {
     const { records, runtime } = this.#deployer
-    await records.update(this.#name, (record) => change(record as PlannedRecord, ownHost(runtime)))
+    await records.update(this.#name, (record) => change(record, ownHost(runtime)))
   }
 
   #isStillNext(step: Step): boolean {
@@ -250,18 +243,18 @@ export class Reconciler {
     return situation && nextStep(situation)
   }
 
-  /** Undefined for a record of 0.3.0 that no command or peer has touched since. */
+  /** Undefined if the record is gone. */
   #situation(): Situation | undefined {
     const { records, runtime } = this.#deployer
     const record = records.get(this.#name)
-    if (record?.plan === undefined) return undefined
+    if (record === undefined) return undefined
     const self = ownHost(runtime)
-    return { self, up: [self, ...otherHosts(runtime)], record: record as PlannedRecord }
+    return { self, up: [self, ...otherHosts(runtime)], record }
   }
 }
 
 function explain(reason: keyof typeof REASONS | 'revert', from: Release | undefined): string {
-  return reason === 'revert' ? describeVerdict(from!.rollout!) : REASONS[reason]
+  return reason === 'revert' ? describeVerdict(from!.rollout) : REASONS[reason]
 }
 
 function isSameStep(step: Step, other: Step | undefined): boolean {

@@ -21,14 +21,13 @@ export function recordChange({ self, history }: ActorRuntime, changed: Changed):
   const { type, subject, why, by = { name: self.name, id: self.id, observer: false } } = changed
   const line = `${showRequester(by)} ${type} ${subject.name}${why === undefined ? '' : `, because ${why}`}`
   areaLog('deploy')[type === 'reverted' ? 'warn' : 'info'](line)
-  // Older releases print `what`, but not the subject, of a type that they do not know.
-  history?.record({ type, subject, by, why, what: subject.name, data: dataOf(changed) })
+  history?.record({ type, subject, by, why, data: dataOf(changed) })
 }
 
 /** `release` is the number of the rollout that came, or was reverted. */
 function dataOf({ type, from, to }: Changed): Record<string, unknown> {
   if (type === 'undeployed') return { version: from?.version }
   const versions = { version: to?.version, previous: from?.version }
-  if (type === 'reverted') return { ...versions, release: from?.rollout?.serial }
-  return { ...versions, release: to?.rollout?.serial, rollback: to?.origin === undefined ? undefined : true }
+  if (type === 'reverted') return { ...versions, release: from?.rollout.serial }
+  return { ...versions, release: to?.rollout.serial, rollback: to?.origin === undefined ? undefined : true }
 }

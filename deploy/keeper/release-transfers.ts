@@ -9,7 +9,7 @@ import { DEPLOYMENTS, SEND_RELEASE } from '../builtins.ts'
 import type { Deployer } from '../runtime/deployer.ts'
 import { releasesOf, type SentRelease } from '../records/deployment.ts'
 import { KeyedQueue } from '../records/keyed-queue.ts'
-import { keptRelease, type PlannedRecord, withCopy } from '../policy/next-record.ts'
+import { keptRelease, withCopy } from '../policy/next-record.ts'
 import { type Host, includesHost } from '../policy/placement.ts'
 import { readDeployments, readSentRelease } from '../records/shapes.ts'
 import { describePeerError, otherHosts, ownHost, PEER_ANSWER_MS, portalToPeer, requireRight } from './peers.ts'
@@ -86,8 +86,9 @@ export class ReleaseTransfers {
 
   #sources(name: string): Host[] {
     const { runtime, records } = this.#deployer
-    const { plan, hosts } = records.getOrEmpty(name)
-    const peers = plan === undefined ? [] : shuffled(otherHosts(runtime))
+    const { hosts } = records.get(name) ?? {}
+    if (hosts === undefined) return []
+    const peers = shuffled(otherHosts(runtime))
     const holders = peers.filter((host) => includesHost(hosts, host))
     const others = peers.filter((host) => !holders.includes(host) && announcedBy(host) !== undefined)
     return [...holders.slice(0, MAX_PEERS_TRIED), ...others.slice(0, MAX_PEERS_TRIED)]
@@ -97,8 +98,7 @@ export class ReleaseTransfers {
   async #isOn(host: Host, name: string, id: string): Promise<boolean> {
     const portal = await portalToPeer(this.#deployer.runtime, host.id)
     const [status] = readDeployments(await ask(portal.with({ timeoutMs: PEER_ANSWER_MS }), DEPLOYMENTS, name))
-    // A host of 0.3.0 has no plans, and sends nothing.
-    return status?.plan !== undefined && releasesOf(status).some((release) => release.id === id)
+    return releasesOf(status).some((release) => release.id === id)
   }
 
   async #fetchFrom(host: Host, name: string, id: string): Promise<boolean> {
@@ -110,7 +110,7 @@ export class ReleaseTransfers {
     requireRight(runtime, host.id, 'code')
     requireRight(runtime, host.id, 'deploy')
     await store.flush(sent.release.version)
-    await records.update(name, (record) => withCopy(record as PlannedRecord, sent, ownHost(runtime)))
+    await records.update(name, (record) => withCopy(record, sent, ownHost(runtime)))
     return true
   }
 }

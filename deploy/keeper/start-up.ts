@@ -74,7 +74,6 @@ export class StartUp {
   }
 }
 
-/** Release 0.3.0 reports only the state. */
-function serves({ state, ready = Number(state === 'running') }: DeploymentStatus): boolean {
+function serves({ ready = 0 }: DeploymentStatus): boolean {
   return ready > 0
 }

@@ -138,7 +138,7 @@ export class Trials {
   }
 
   #listed(name: string, id: string): Rollout | undefined {
-    return this.#deployer.records.get(name)?.plan?.rollouts.find((rollout) => rollout.id === id)
+    return this.#deployer.records.get(name)?.plan.rollouts.find((rollout) => rollout.id === id)
   }
 
   #openRollout(name: string): Rollout | undefined {

@@ -2,7 +2,7 @@ import { GreenroomError } from '../../node/errors/errors.ts'
 import type { SentRelease, StoredRecord } from '../records/deployment.ts'
 import { rolloutChange } from './changes.ts'
 import { describeVerdict } from './describe-verdict.ts'
-import { type PlannedRecord, withCurrent, withPlan } from './next-record.ts'
+import { withCurrent, withPlan } from './next-record.ts'
 import { wasUndeployed } from './next-step.ts'
 import type { Host } from './placement.ts'
 import { isBad, mergePlans, newestFirst, type Plan } from './plan.ts'
@@ -21,8 +21,8 @@ export function acceptOrder(
   change: Plan,
   self: Host,
   closed?: string,
-): PlannedRecord {
-  const rollout = sent.release.rollout!
+): StoredRecord {
+  const rollout = sent.release.rollout
   requireNewerSerial(before, rollout.serial)
   const record = withPlan(before, mergePlans(change, rolloutChange(before.name, rollout)), self)
   const running = record.current?.rollout
@@ -33,8 +33,8 @@ export function acceptOrder(
   if (awaitsVerdict && rollout.origin === undefined)
     throw new GreenroomError('DEPLOY_CONFLICT', `another command is finishing a deploy of ${before.name}: try again`)
   const after = withCurrent(record, sent, self)
-  if (isBad(after.current!.rollout!))
-    throw new GreenroomError('DEPLOY_CONFLICT', describeVerdict(after.current!.rollout!))
+  if (isBad(after.current!.rollout))
+    throw new GreenroomError('DEPLOY_CONFLICT', describeVerdict(after.current!.rollout))
   return after
 }
 

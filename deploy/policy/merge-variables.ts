@@ -1,8 +1,8 @@
 // Makes the release that a command would have made, had it seen the newer variables of another. It is pure.
 import { hash } from 'node:crypto'
-import { type Release, type SentRelease, withVariableList } from '../records/deployment.ts'
+import { type Release, type SentRelease, type StoredRecord, withVariableList } from '../records/deployment.ts'
 import { rolloutChange } from './changes.ts'
-import { type PlannedRecord, releaseFor, withCopy, withPlan } from './next-record.ts'
+import { releaseFor, withCopy, withPlan } from './next-record.ts'
 import type { Host } from './placement.ts'
 import type { Rollout } from './plan.ts'
 import { changedNames, mergeVariables } from './variable-stamps.ts'
@@ -11,7 +11,7 @@ import { changedNames, mergeVariables } from './variable-stamps.ts'
  * The record with one more rollout: the code and settings of `newest`, with the variables that are newer in `other`.
  * Each host that has both releases makes the same one, so they need not agree on who does it.
  */
-export function withMergedVariables(record: PlannedRecord, newest: Rollout, other: Rollout, self: Host): PlannedRecord {
+export function withMergedVariables(record: StoredRecord, newest: Rollout, other: Rollout, self: Host): StoredRecord {
   const [own, theirs] = [releaseFor(record, newest)!, releaseFor(record, other)!]
   const { values, stamps } = mergeVariables(
     { values: own.variables, stamps: newest.variableStamps! },

@@ -9,7 +9,6 @@ import {
   type Variables,
 } from '../records/deployment.ts'
 import { newerVariables, rolloutsToKeep } from './next-step.ts'
-import { upgradeRecord } from './older-release.ts'
 import type { Host } from './placement.ts'
 import {
   assignmentsOf,
@@ -22,34 +21,31 @@ import {
   type Rollout,
 } from './plan.ts'
 
-export type PlannedRecord = StoredRecord & { readonly plan: Plan }
-
 /** The record after it has learnt of a plan. */
-export function withPlan(before: StoredRecord, plan: Plan, self: Host): PlannedRecord {
-  const record = before.plan === undefined ? upgradeRecord(before, plan) : before
+export function withPlan(record: StoredRecord, plan: Plan, self: Host): StoredRecord {
   // The release has its own copy of the verdict, because the plan forgets old rollouts.
   const current = record.current && withVerdict(record.current, plan)
-  return tidy({ ...record, current, plan: mergePlans(record.plan!, plan) }, self)
+  return tidy({ ...record, current, plan: mergePlans(record.plan, plan) }, self)
 }
 
 /** The record after a release has taken over. Its plan must know the release's rollout. */
-export function withCurrent(before: PlannedRecord, sent: SentRelease, self: Host): PlannedRecord {
+export function withCurrent(before: StoredRecord, sent: SentRelease, self: Host): StoredRecord {
   const current = withVerdict(sent.release, before.plan)
-  const serial = Math.max(before.serial, current.rollout!.serial)
+  const serial = Math.max(before.serial, current.rollout.serial)
   return tidy({ ...withVariables(before, sent), serial, current, others: releasesOf(before) }, self)
 }
 
 /** The record after a release has come from a peer. */
-export function withCopy(before: PlannedRecord, sent: SentRelease, self: Host): PlannedRecord {
+export function withCopy(before: StoredRecord, sent: SentRelease, self: Host): StoredRecord {
   return tidy({ ...withVariables(before, sent), others: [...releasesOf(before), sent.release] }, self)
 }
 
 /** The record of a host that no longer runs the deployment. */
-export function withoutCurrent(before: PlannedRecord, self: Host): PlannedRecord {
+export function withoutCurrent(before: StoredRecord, self: Host): StoredRecord {
   return tidy({ ...before, current: undefined, others: releasesOf(before) }, self)
 }
 
-export function withoutReleases({ name, serial, hosts, plan }: PlannedRecord): PlannedRecord {
+export function withoutReleases({ name, serial, hosts, plan }: StoredRecord): StoredRecord {
   return { name, serial, hosts, plan }
 }
 
@@ -84,19 +80,19 @@ export function bringsCode(before: StoredRecord | undefined, release: Release): 
 }
 
 function withVerdict(release: Release, { rollouts }: Plan): Release {
-  const known = rollouts.find(({ id }) => id === release.rollout?.id)
-  return known === undefined ? release : { ...release, rollout: mergeRollouts(release.rollout!, known) }
+  const known = rollouts.find(({ id }) => id === release.rollout.id)
+  return known === undefined ? release : { ...release, rollout: mergeRollouts(release.rollout, known) }
 }
 
-function withVariables(record: PlannedRecord, { release, variables }: SentRelease): PlannedRecord {
+function withVariables(record: StoredRecord, { release, variables }: SentRelease): StoredRecord {
   const id = release.settings?.variables?.id
   const { secrets = [] } = record
   if (id === undefined || secrets.some((one) => one.id === id)) return record
   return { ...record, secrets: [...secrets, { id, variables }] }
 }
 
-/** Drops the releases and variables that are no longer kept, and fills the fields that 0.3.0 reads. */
-function tidy(record: PlannedRecord, self: Host): PlannedRecord {
+/** Drops the releases and variables that are no longer kept, and derives `hosts` and `previous`. */
+function tidy(record: StoredRecord, self: Host): StoredRecord {
   const { name, serial, plan, current } = record
   const byId = new Map(releasesOf(record).map((release) => [release.id, release]))
   const previous = current && previousOf(current, plan, byId)
@@ -117,7 +113,7 @@ function isMergedInto(running: Rollout, rollout: Rollout, plan: Plan): boolean {
 
 /** The last good release before the current one. A rollback leaves none, so that no repetition can undo it. */
 function previousOf(current: Release, plan: Plan, byId: ReadonlyMap<string, Release>): Release | undefined {
-  const running = current.rollout!
+  const running = current.rollout
   if (current.origin !== undefined && !isBad(running)) return undefined
   const earlier = plan.rollouts.filter((rollout) => newestFirst(running, rollout) < 0)
   // One with outdated variables was replaced by a merge, which has the same code.

@@ -19,7 +19,7 @@ export interface Situation {
   readonly self: Host
   /** The hosts that it sees, with itself. */
   readonly up: readonly Host[]
-  readonly record: DeploymentRecord & { readonly plan: Plan }
+  readonly record: DeploymentRecord
 }
 
 export type Step =
@@ -48,7 +48,7 @@ export type Step =
 /** What a host should do next. Undefined if it is where it should be. */
 export function nextStep(situation: Situation): Step | undefined {
   const step = releaseStep(situation)
-  const isRunning = situation.record.current !== undefined && situation.record.current.rollout?.outcome !== 'on trial'
+  const isRunning = situation.record.current !== undefined && situation.record.current.rollout.outcome !== 'on trial'
   // A host that knows a newer value never starts a release with the older one. A revert does not wait for a transfer.
   const mayMerge = step === undefined ? isRunning : step.type === 'run' && step.reason !== 'revert'
   return (mayMerge ? mergeStep(situation) : undefined) ?? step
@@ -75,14 +75,21 @@ export function missingReleases(situation: Situation): Rollout[] {
 }
 
 /** The rollouts whose releases a host keeps, if it has them. */
-export function rolloutsToKeep(record: Situation['record'], self: Host): Rollout[] {
+export function rolloutsToKeep(record: DeploymentRecord, self: Host): Rollout[] {
   return keptRollouts(record.plan.rollouts.filter((rollout) => isFor(rollout, self) || has(record, rollout)))
 }
 
 /** Whether an undeploy came after a rollout. */
-export function wasUndeployed(situation: Situation, { stamp }: Rollout): boolean {
+export function wasUndeployed(situation: Situation, rollout: Rollout): boolean {
   const undeploys = [situation.record.plan.undeployed, removalOf(situation)]
-  return undeploys.some((undeploy) => undeploy !== undefined && undeploy.stamp >= stamp)
+  return undeploys.some(
+    (undeploy) => undeploy !== undefined && undeploy.stamp >= rollout.stamp && !isUntriedAfter(rollout, undeploy),
+  )
+}
+
+/** The stamp of an untried rollout may be a mere serial. It still follows a change if its serial and its time both say so. */
+function isUntriedAfter({ outcome, serial, at }: Rollout, change: Stamped): boolean {
+  return outcome === 'untried' && serial > change.serial && at > change.stamp
 }
 
 /** The `undeploy --on` that has removed this host, if any. */
@@ -119,9 +126,9 @@ function updateStep(situation: Situation): Step | undefined {
 }
 
 function isBehind(current: Release | undefined, rollout: Rollout): boolean {
-  if (current?.rollout === undefined) return true
-  // The command of 0.3.0 does not say which hosts its rollback is for, so a running host stays as it is.
-  if (rollout.outcome === 'untried') return false
+  if (current === undefined) return true
+  // An untried rollback does not say which hosts it is for, so a running host stays as it is.
+  if (rollout.outcome === 'untried' || isUntriedAfter(current.rollout, rollout)) return false
   // A host that lacked the release of a rollback was given an earlier one.
   if (current.rollout.id === rollout.id) return current.id !== rollout.release
   return newestFirst(rollout, current.rollout) < 0

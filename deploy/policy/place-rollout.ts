@@ -4,7 +4,6 @@ import {
   assignmentOf,
   countOf,
   distinctHosts,
-  findHost,
   holdersOf,
   type Host,
   includesHost,
@@ -60,8 +59,7 @@ function placeOnce({ plan, up, hosts, running }: Seen, when: Stamped, on: Select
 
   // A host that is away keeps its stamp, because an undeploy beyond a partition may have removed it.
   const chosen = targets.filter((host) => on !== undefined || includesHost(up, host))
-  const unlisted = hosts.filter((host) => findHost(plan.hosts, host) === undefined)
-  const added = assignChange(plan.name, when, distinctHosts([...chosen, ...unlisted]))
+  const added = assignChange(plan.name, when, chosen)
   // Under grants, hosts may know of each other only from commands.
   const known = assignmentsOf(plan).filter(({ isRemoved }) => !isRemoved)
   return { ...placed, change: mergePlans(added, { ...added, hosts: known }) }

@@ -31,7 +31,7 @@ export interface Stamped {
   readonly serial: number
 }
 
-/** In a merge, the later word wins. `untried` is a rollout by the command of 0.3.0. */
+/** In a merge, the later word wins. `untried` is a stored rollout from before there were trials. */
 export const OUTCOMES = ['untried', 'on trial', 'interrupted', 'passed', 'failed'] as const
 
 export interface Verdict {
@@ -70,7 +70,7 @@ export interface Rollout extends Stamped, Verdict {
   readonly trialMs?: number | undefined
   readonly reverts?: boolean | undefined
   readonly stateVersions?: StateVersions | undefined
-  /** When its variables were set. Releases before 0.5.0 leave it out, and drop it. */
+  /** When its variables were set. A stored rollout may lack it, also on only some hosts. */
   readonly variableStamps?: VariableStamps | undefined
 }
 
@@ -158,17 +158,16 @@ export function keptRollouts(rollouts: readonly Rollout[]): Rollout[] {
 }
 
 /** All the commands that a plan remembers. */
-export function changesOf(plan: Plan | undefined): Stamped[] {
-  if (plan === undefined) return []
+export function changesOf(plan: Plan): Stamped[] {
   return [plan.undeployed, plan.rule, ...plan.hosts, ...plan.rollouts].filter((change) => change !== undefined)
 }
 
-export function latestStamp(plan: Plan | undefined): number {
+export function latestStamp(plan: Plan): number {
   return Math.max(0, ...changesOf(plan).map(({ stamp }) => stamp))
 }
 
 /** @param now milliseconds since the epoch */
-export function nextStamp(plan: Plan | undefined, now: number): number {
+export function nextStamp(plan: Plan, now: number): number {
   return Math.max(latestStamp(plan) + 1, now)
 }
 

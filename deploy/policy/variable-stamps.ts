@@ -15,7 +15,7 @@ export function restamp(before: VariableStamps, changed: readonly string[] | 'al
   return mergeStamps(before, { all: 0, names: changed.map((name) => [name, stamp]) })
 }
 
-/** Whether `other` knows of a change that `own` lacks. An older release of greenroom writes no stamps. */
+/** Whether `other` knows of a change that `own` lacks. A rollout without stamps knows of none, and lacks none. */
 export function hasNews(other: VariableStamps | undefined, own: VariableStamps | undefined): boolean {
   if (other === undefined || own === undefined) return false
   const inOwn = stampsByName(own)

@@ -66,15 +66,14 @@ export type PreloadMessage =
   | { readonly type: 'preload:pong' }
   | { readonly type: 'preload:collected' }
 
-/** An older root lacks the optional fields. It starts this preload if the package is upgraded while it runs. */
 export interface DrainMessage {
   readonly type: 'preload:drain'
   readonly ms: number
   readonly idleMs: number
   /** For this first part of `ms`, the servers still accept, and fail the proxy's checks. */
-  readonly noticeMs?: number
+  readonly noticeMs: number
   /** Whether the root has closed its sockets, so that no later instance takes their connections. */
-  readonly closesPorts?: boolean
+  readonly closesPorts: boolean
 }
 
 export type RootMessage =

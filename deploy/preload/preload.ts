@@ -120,7 +120,7 @@ class Preload {
     }
   }
 
-  async #drain({ ms, idleMs, noticeMs = 0, closesPorts = true }: DrainMessage): Promise<void> {
+  async #drain({ ms, idleMs, noticeMs, closesPorts }: DrainMessage): Promise<void> {
     if (noticeMs > 0) {
       for (const server of this.#servers.values()) server.failProxyChecks()
       await delay(noticeMs)

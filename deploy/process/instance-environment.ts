@@ -72,7 +72,7 @@ function npmVariables(folder: string): NodeJS.ProcessEnv {
   }
 }
 
-/** They put the application's `joinMesh()` into the host's mesh. Earlier releases of greenroom read the first three. */
+/** They put the application's `joinMesh()` into the host's mesh. */
 function meshVariables(
   { runtime, release }: ReleaseContext,
   name: string,

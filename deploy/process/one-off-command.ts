@@ -1,6 +1,6 @@
 // Runs the command of `greenroom exec`.
 import { spawnSync, type SpawnOptions } from 'node:child_process'
-import { constants } from 'node:os'
+import { convertProcessSignalToExitCode } from 'node:util'
 import { PassThrough, Writable } from 'node:stream'
 import { ProcessFailed } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
@@ -55,7 +55,7 @@ export class OneOffCommand {
       return 0
     } catch (error) {
       if (!(error instanceof ProcessFailed) || (error.exitCode ?? error.signal) === null) throw error
-      return error.exitCode ?? 128 + constants.signals[error.signal as NodeJS.Signals]
+      return error.exitCode ?? convertProcessSignalToExitCode(error.signal as NodeJS.Signals)
     }
   }
 

@@ -4,7 +4,7 @@
 // These are named pipes, which can be made synchronously, so no stop or kill can come between a start and its process.
 // `runProcess` also needs /dev/stdin, and so awaits anonymous pipes: see patterns/program/program-pipes.ts.
 import { execFileSync, type SpawnOptions } from 'node:child_process'
-import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync } from 'node:fs'
+import { closeSync, constants, mkdtempDisposableSync, openSync, readSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -52,10 +52,9 @@ function openPipes(): Pipe[] {
     opened.push(openSync(path, flags))
     return opened.at(-1)!
   }
-  let folder: string | undefined
   try {
-    folder = mkdtempSync(join(tmpdir(), 'greenroom-pipes-'))
-    const paths = [join(folder, 'stdout'), join(folder, 'stderr')]
+    using folder = mkdtempDisposableSync(join(tmpdir(), 'greenroom-pipes-'))
+    const paths = [join(folder.path, 'stdout'), join(folder.path, 'stderr')]
     execFileSync('/bin/sh', ['-c', 'command -p mkfifo "$@"', 'sh', ...paths], {
       stdio: 'ignore',
       timeout: MAKE_PIPES_MS,
@@ -68,8 +67,6 @@ function openPipes(): Pipe[] {
     for (const fd of opened) closeSync(fd)
     areaLog('deploy').warn(`a program cannot open /dev/stdout, because no pipe could be made: ${describeError(error)}`)
     return []
-  } finally {
-    if (folder !== undefined) rmSync(folder, { recursive: true, force: true })
   }
 }
 

@@ -1,7 +1,7 @@
 // What can be found out about a Caddy whose admin endpoint takes no connection.
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtempDisposable, writeFile } from 'node:fs/promises'
 import { type IncomingMessage, request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -45,17 +45,15 @@ async function isCaddyOn(port: number): Promise<boolean> {
 
 /** Parses a configuration with the `caddy` on the PATH. Returns its reason if it refuses. @throws if it cannot be run */
 export async function parseOffline(text: string): Promise<string | undefined> {
-  const folder = await mkdtemp(join(tmpdir(), 'greenroom-adapt-'))
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'greenroom-adapt-'))
   try {
-    await writeFile(join(folder, 'Caddyfile'), text)
-    const options = { cwd: folder, signal: currentSignal(), timeout: CADDY_ADAPT_MS, maxBuffer: 2 ** 26 }
+    await writeFile(join(folder.path, 'Caddyfile'), text)
+    const options = { cwd: folder.path, signal: currentSignal(), timeout: CADDY_ADAPT_MS, maxBuffer: 2 ** 26 }
     await promisify(execFile)('caddy', ['adapt', '--config', 'Caddyfile'], options)
     return undefined
   } catch (error) {
     const { code, stderr } = error as { code?: unknown; stderr: string }
     if (code !== 1) throw error
     return stderr.trim().split('\n').at(-1)!
-  } finally {
-    await rm(folder, { recursive: true, force: true })
   }
 }

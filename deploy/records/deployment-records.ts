@@ -4,7 +4,7 @@ import { describeError, GreenroomError, LimitExceeded } from '../../node/errors/
 import type { CodeStore } from '../../features/code/cache/code-store.ts'
 import { readyReleasesOf, type Release, type StoredRecord } from './deployment.ts'
 import { KeyedQueue } from './keyed-queue.ts'
-import { canonical, latestStamp } from '../policy/plan.ts'
+import { canonical, emptyPlan, latestStamp } from '../policy/plan.ts'
 import { RecordFiles } from './record-files.ts'
 
 /**
@@ -45,7 +45,7 @@ export class DeploymentRecords {
   }
 
   getOrEmpty(name: string): StoredRecord {
-    return this.get(name) ?? { name, serial: 0, hosts: [] }
+    return this.get(name) ?? { name, serial: 0, hosts: [], plan: emptyPlan(name) }
   }
 
   /** The names of the readable records. */
@@ -99,7 +99,7 @@ export class DeploymentRecords {
   async #makeRoom(): Promise<void> {
     if (this.#entries.size < MAX_RECORDS) return
     const [oldest] = Array.from(this.#entries.values(), ({ record }) => record)
-      .filter(({ current, plan }) => current === undefined && (plan?.hosts.length ?? 0) === 0)
+      .filter(({ current, plan }) => current === undefined && plan.hosts.length === 0)
       .toSorted((a, b) => latestStamp(a.plan) - latestStamp(b.plan))
     if (oldest === undefined)
       throw new LimitExceeded('MAX_RECORDS', `it knows of ${MAX_RECORDS} deployments: undeploy one`)

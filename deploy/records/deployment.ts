@@ -11,7 +11,7 @@ export const RELEASE_COMMAND_MS = 3_600_000
 /** Environment variables. Their values are secret, so they are kept apart from a release. */
 export type Variables = readonly (readonly [name: string, value: string])[]
 
-/** The flags of `deploy` that release 0.3.0 lacks. */
+/** Flags of `deploy` that a release keeps. */
 export interface Settings {
   readonly command?: string | undefined
   readonly port?: number | undefined
@@ -82,8 +82,8 @@ export interface Release {
   readonly drainMs: number
   readonly stopFirst: boolean
   readonly settings?: Settings | undefined
-  /** The rollout that last made it current, as far as its host knows. Release 0.3.0 leaves it out. */
-  readonly rollout?: Rollout | undefined
+  /** The rollout that last made it current, as far as its host knows. */
+  readonly rollout: Rollout
   /** Who deployed it. */
   readonly by: string
   /** Milliseconds since the epoch, on the host's clock. Only for display. */
@@ -97,16 +97,19 @@ export interface Change {
   readonly serial: number
   /** All hosts that should run it, as of that change. */
   readonly hosts: readonly HostRef[]
-  /** In an order, only what that adds to the plan. Release 0.3.0 leaves it out. */
-  readonly plan?: Plan | undefined
+  /** In an order, only what that adds to the plan. */
+  readonly plan: Plan
 }
+
+/** A release as a command chooses it. Its order adds the rollout, and its host who deployed it and when. */
+export type Ordered = Omit<Release, 'by' | 'at' | 'rollout'>
 
 export interface DeployOrder extends Change {
   readonly release: Omit<Release, 'by' | 'at'>
   /** The values for the release, unless the host has recorded them. */
   readonly variables?: Variables | undefined
-  /** Whether the host checks the open runs of workflows. Commands before 0.6.0 leave it out, and mean only in a trial. */
-  readonly checksRuns?: boolean | undefined
+  /** Whether the host checks the open runs of workflows. */
+  readonly checksRuns: boolean
 }
 
 export interface DeployOutcome {
@@ -125,7 +128,7 @@ export type DeployProgress =
   | ({ readonly type: 'done' } & DeployOutcome)
 
 export interface UndeployOrder extends Change {
-  /** `update` changes only the list of hosts. With `remove`, a host of 0.3.0 does not even keep the serial. */
+  /** `update` changes only the list of hosts. The last release also sends `remember`, which means `remove`. */
   readonly action: 'remove' | 'remember' | 'update'
 }
 
@@ -167,13 +170,13 @@ export interface Activity {
 /** A deployment as its host reports it. */
 export interface DeploymentStatus extends DeploymentRecord {
   readonly state: (typeof HOST_STATES)[number]
-  /** The instances that serve. Release 0.3.0 leaves it out. */
+  /** The instances that serve. Absent until the host begins to start them. */
   readonly ready?: number | undefined
   readonly health?: readonly InstanceStatus[] | undefined
   readonly activity?: Activity | undefined
-  /** The IP address that `--port` is bound to, while the root holds it. Releases before 0.5.0 leave it out. */
+  /** The IP address that `--port` is bound to, while the root holds it. */
   readonly boundTo?: string | undefined
-  /** With a domain: the host's `--proxy-address`, and its root's multiaddrs. Releases up to 0.5.0 leave it out. */
+  /** With a domain: the host's `--proxy-address`, and its root's multiaddrs. */
   readonly forProxy?: { readonly named?: string | undefined; readonly listening: readonly string[] } | undefined
   /** The peer id of a deployed file's first running actor. */
   readonly actor?: string | undefined
@@ -190,22 +193,14 @@ export interface SentRelease {
 }
 
 /** Whether two releases run the same code in the same way. */
-export function runsAlike(a: DeployOrder['release'], b: DeployOrder['release']): boolean {
+export function runsAlike(a: Ordered, b: Ordered): boolean {
   return runKey(a) === runKey(b)
 }
 
 /** Equal for releases that run alike. It is part of a working copy's name, so that of a stored release must not change. */
-export function runKey({
-  version,
-  entry,
-  start,
-  groups,
-  main,
-  drainMs,
-  settings = {},
-}: DeployOrder['release']): string {
+export function runKey({ version, entry, start, groups, main, drainMs, settings = {} }: Ordered): string {
   const { port, health, instances, memoryMb, startMs, persist, variables } = settings
-  const since050 = [
+  const additions = [
     settings.releaseCommand,
     settings.assets?.join() || undefined,
     settings.healthOrigin,
@@ -223,31 +218,18 @@ export function runKey({
     startMs,
     persist,
     variables?.id,
-    ...(since050.some((one) => one !== undefined) ? since050 : []),
+    ...(additions.some((one) => one !== undefined) ? additions : []),
     ...(settings.domains === undefined ? [] : [settings.domains]),
   ])
 }
 
 /** The same code and settings with other variables, as a release of its own. */
-export function withVariableList<T extends DeployOrder['release']>(
-  release: T,
-  id: string,
-  listed: Settings['variables'],
-): T {
+export function withVariableList<T extends Ordered>(release: T, id: string, listed: Settings['variables']): T {
   const variables = listed?.names.length === 0 ? undefined : listed
   return { ...release, id, settings: { ...release.settings, variables } }
 }
 
-export function hasSettings(settings: Settings = {}): boolean {
-  return Object.values(settings).some((value) => value !== undefined)
-}
-
-/** Whether release 0.3.0 of greenroom can run it. */
-export function isPlain({ start, settings }: Pick<Release, 'start' | 'settings'>): boolean {
-  return start === undefined && !hasSettings(settings)
-}
-
-/** The current and the previous release. Only these have working copies, and 0.3.0 knows no others. */
+/** The current and the previous release. Only these have working copies. */
 export function readyReleasesOf(record: DeploymentRecord | undefined): Release[] {
   return [record?.current, record?.previous].filter((release) => release !== undefined)
 }

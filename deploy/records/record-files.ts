@@ -14,10 +14,11 @@ import {
 } from '../../node/files/private-files.ts'
 import { decodeUtf8 } from '../../node/input/decode-utf8.ts'
 import * as shape from '../../node/input/shapes.ts'
-import { isPlain, readyReleasesOf, releasesOf, type StoredRecord } from './deployment.ts'
+import { releasesOf, type StoredRecord } from './deployment.ts'
 import { STORED_RECORD } from './shapes.ts'
+import { upgradeRecord } from './upgrade-record.ts'
 
-/** A record has format 1 if release 0.3.0 can run it. That release would ignore settings, so it must refuse the others. */
+/** The format that is written. Format 1 has the same fields, but no start script or settings. */
 const RECORD_FORMAT = 2
 /** One record. A larger one counts as damaged. @limit Internal */
 const MAX_RECORD_BYTES = 64 * 2 ** 20
@@ -64,7 +65,7 @@ export class RecordFiles {
       throw refuse(
         `has format ${format}, and this release reads 1 to ${RECORD_FORMAT}: upgrade greenroom, or move it aside`,
       )
-    const record = shape.read(STORED_RECORD, stored, damaged)
+    const record = upgradeRecord(shape.read(STORED_RECORD, stored, damaged))
     if (record.name !== name) throw damaged('it names another deployment')
     const stores = (id: string | undefined): boolean =>
       id === undefined || record.secrets?.some((one) => one.id === id) === true
@@ -75,8 +76,7 @@ export class RecordFiles {
 
   async write(record: StoredRecord): Promise<void> {
     await openPrivateDirectory(this.#folder)
-    const format = readyReleasesOf(record).every(isPlain) ? 1 : RECORD_FORMAT
-    const text = JSON.stringify({ format, ...record }, null, 2)
+    const text = JSON.stringify({ format: RECORD_FORMAT, ...record }, null, 2)
     const replace = async (): Promise<void> => await replacePrivateFile(this.#pathOf(record.name), `${text}\n`)
     try {
       await replace()

@@ -21,6 +21,7 @@ import {
 import { isDomain, MAX_DOMAINS } from './domains.ts'
 import { INSTANCE_STATUS } from './instance-status.ts'
 import { HOSTS, PLAN_FIELDS, ROLLOUT, VERDICT } from './plan-shapes.ts'
+import { upgradeRecord, upgradeRelease } from './upgrade-record.ts'
 import type { Plan, Verdict } from '../policy/plan.ts'
 
 /** Deployments that run on one host. More are refused. @limit Deployments */
@@ -81,7 +82,7 @@ const start = shape.object({
 })
 const deploymentName = shape.matching<string>('a name', isDeploymentName)
 const plan = shape.object({ name: deploymentName, ...PLAN_FIELDS })
-const change = { name: deploymentName, serial: shape.count, hosts: HOSTS, plan: shape.optional(plan) }
+const change = { name: deploymentName, serial: shape.count, hosts: HOSTS, plan }
 const ordered = shape.object({
   id: word,
   serial: shape.count,
@@ -99,25 +100,30 @@ const ordered = shape.object({
   drainMs: shape.integer(0, MAX_TIMEOUT_MS),
   stopFirst: shape.boolean,
   settings: shape.optional(settings),
-  rollout: shape.optional(ROLLOUT),
+  rollout: ROLLOUT,
 })
-const release = shape.object({ ...ordered.fields, by: shape.text(0, 512), at: shape.count })
+const release = shape.map(
+  shape.object({ ...ordered.fields, rollout: shape.optional(ROLLOUT), by: shape.text(0, 512), at: shape.count }),
+  upgradeRelease,
+)
 
-const RECORD = shape.object({
+/** The last release reports a stored record as it is, so an answer may lack the plan too. */
+const RECORD_FIELDS = {
   ...change,
+  plan: shape.optional(plan),
   current: shape.optional(release),
   previous: shape.optional(release),
   others: shape.optional(shape.list(release)),
-})
+}
 export const STORED_RECORD = shape.object({
-  ...RECORD.fields,
+  ...RECORD_FIELDS,
   secrets: shape.optional(shape.list(shape.object({ id: word, variables }))),
 })
 const DEPLOY_ORDER = shape.object({
   ...change,
   release: ordered,
   variables: shape.optional(variables),
-  checksRuns: shape.optional(shape.boolean),
+  checksRuns: shape.boolean,
 })
 const OUTCOME = shape.object({ hasStarted: shape.boolean, notes })
 const PROGRESS = shape.variant('type', [
@@ -141,7 +147,7 @@ const FOR_PROXY = shape.object({
 })
 const STATUSES = shape.list(
   shape.object({
-    ...RECORD.fields,
+    ...RECORD_FIELDS,
     // An unreadable record has its file's name.
     name: word,
     state: shape.oneOf(...HOST_STATES),
@@ -158,7 +164,8 @@ const STATUSES = shape.list(
 
 /** Checks a host's answer to `deployments`. @throws ProtocolError */
 export function readDeployments(answer: unknown): DeploymentStatus[] {
-  return shape.read(STATUSES, answer, (why) => new ProtocolError(`its list of deployments is malformed: ${why}`))
+  const malformed = (why: string): Error => new ProtocolError(`its list of deployments is malformed: ${why}`)
+  return shape.read(STATUSES, answer, malformed).map(upgradeRecord)
 }
 
 /** @throws ProtocolError */
@@ -171,9 +178,9 @@ export function readProgress(item: unknown): DeployProgress {
   return shape.read(PROGRESS, item, malformedAnswer)
 }
 
-/** Checks a host's answer to `undeploy` or `restartDeployment`. Release 0.3.0 gives none. @throws ProtocolError */
+/** Checks a host's answer to `undeploy` or `restartDeployment`. @throws ProtocolError */
 export function readNotes(answer: unknown): string[] {
-  return shape.read(notes, answer ?? [], malformedAnswer)
+  return shape.read(notes, answer, malformedAnswer)
 }
 
 /** @throws ProtocolError */

@@ -5,7 +5,7 @@ import { showName } from '../../node/actor/show-name.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { Deployment } from '../status/merged-deployment.ts'
 import { type Placement, placeRollout } from '../policy/place-rollout.ts'
-import { distinctHosts, includesHost, selects } from '../policy/placement.ts'
+import { distinctHosts, includesHost } from '../policy/placement.ts'
 import { canonical, type Keep, nextStamp, type Rollout, type Selector } from '../policy/plan.ts'
 import { DEPLOYED_TRIAL_MS, scaled } from '../waits.ts'
 import { type Hosts, mentionSilent, selectedHosts } from './hosts.ts'
@@ -40,10 +40,9 @@ export function chooseRollout(options: Wishes, deployment: Deployment, hosts: Ho
   const { on } = options
   const seen = options.keep === false || agreeOnKeep(deployment) ? deployment : withoutKeep(deployment)
   const placed = placeRollout(seen, when, on, chooseKeep(options, on, seen.plan.rule?.keep))
-  const placement = {
-    ...placed,
-    targets: distinctHosts([...placed.targets, ...furtherTargets(placed, deployment, hosts, on)]),
-  }
+  // A silent host that `--on` selects is reported as skipped.
+  const selected = on === undefined || placed.keep !== undefined ? [] : selectedHosts(on, hosts)
+  const placement = { ...placed, targets: distinctHosts([...placed.targets, ...selected]) }
   requireTargets(placement, deployment, hosts)
 
   // These two also stay after a rollout that was reverted.
@@ -62,14 +61,14 @@ export function chooseRollout(options: Wishes, deployment: Deployment, hosts: Ho
     reverts,
     outcome: 'on trial',
   }
-  // Release 0.5.0 has documented `--trial 0` as the way past that check.
+  // `--trial 0` skips that check too.
   return { draft, placement, checksRuns: options.ignoreRuns !== true && options.trial !== 0 }
 }
 
 /** Under grants, a command must not carry one host's rule to another that would refuse it from that host. */
 function agreeOnKeep({ plan, records }: Deployment): boolean {
-  const running = records.filter(({ status }) => status.current !== undefined && status.plan !== undefined)
-  return running.every(({ status }) => canonical(status.plan!.rule?.keep) === canonical(plan.rule?.keep))
+  const running = records.filter(({ status }) => status.current !== undefined)
+  return running.every(({ status }) => canonical(status.plan.rule?.keep) === canonical(plan.rule?.keep))
 }
 
 /** The rollout then goes to the hosts that run the deployment, and each keeps its rule. */
@@ -92,19 +91,6 @@ function chooseKeep({ keep: count }: Wishes, on: Selector | undefined, before: K
   const selector = on ?? before?.on
   if (selector !== undefined) return { count, on: selector }
   throw badOption("--keep needs to know the hosts: give --on too, as in --on tag=web, or --on 'name=*' for all")
-}
-
-/** A silent host is reported as skipped. And one of 0.3.0 never retires as surplus, so it must not stay behind. */
-function furtherTargets(
-  { keep }: Placement,
-  deployment: Deployment,
-  hosts: Hosts,
-  on: Selector | undefined,
-): Placement['targets'] {
-  if (keep === undefined) return on === undefined ? [] : selectedHosts(on, hosts)
-  const older = deployment.records.filter(({ status }) => status.plan === undefined && status.current !== undefined)
-  const matching = deployment.up.filter((host) => selects(keep.on, host) && selects(on ?? keep.on, host))
-  return older.map(({ host }) => host).filter((host) => includesHost(matching, host))
 }
 
 function requireTargets({ targets, keep, only }: Placement, { name }: Deployment, hosts: Hosts): void {

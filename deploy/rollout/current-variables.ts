@@ -25,9 +25,9 @@ export async function currentVariables(
   return { ...current, areLatest: changedNames(current.values, ofLatest).length === 0 }
 }
 
-/** The command of an older release may have set any variable. */
+/** A rollout without stamps may have set any variable. */
 export function stampsOf(release: Release | undefined): VariableStamps {
-  return release?.rollout?.variableStamps ?? { all: release?.rollout?.stamp ?? 0, names: [] }
+  return release?.rollout.variableStamps ?? { all: release?.rollout.stamp ?? 0, names: [] }
 }
 
 /** @throws RolloutError */

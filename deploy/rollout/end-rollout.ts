@@ -1,18 +1,15 @@
 // Tells the hosts how a rollout has ended. They act on that by themselves, and the rollout only waits and reports.
-import { operatorName } from '../../node/actor/operator-name.ts'
 import { showName } from '../../node/actor/show-name.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { askAll, unanswered, type Unanswered } from '../../nursery/inspect/ask-all.ts'
-import { CATCH_UP, DEPLOY, MERGE_PLANS, UNDEPLOY } from '../builtins.ts'
-import { type Deployment, statusOn } from '../status/merged-deployment.ts'
+import { CATCH_UP, MERGE_PLANS } from '../builtins.ts'
+import type { Deployment } from '../status/merged-deployment.ts'
 import { rolloutChange } from '../policy/changes.ts'
 import type { Placement } from '../policy/place-rollout.ts'
 import { includesHost, isEligible } from '../policy/placement.ts'
 import { type HostRef, isGood, type Keep, mergePlans, type Plan, type Rollout, spreads } from '../policy/plan.ts'
-import { originOf } from './rollback.ts'
-import { lacksBuiltin } from '../records/lacks-builtin.ts'
 import { changeTimeout, type Hosts, LAST_ANSWER_MS, type MeshAccess, portalTo } from './hosts.ts'
 import { migrationWarning } from './migration-warning.ts'
 import { failureOn } from './rollout-error.ts'
@@ -82,7 +79,7 @@ async function publish(change: Plan, ending: Ending): Promise<Unanswered<HostRef
   const timeoutMs = currentScope().cancelled ? LAST_ANSWER_MS : VERDICT_MS
   const merge = async (host: HostRef): Promise<void> => await ask(portalOf(ending, host), MERGE_PLANS, [change])
   const answers = await new CancelScope().run(async () => await askAll(ending.ordered, merge, timeoutMs))
-  return unanswered(answers).filter(({ error }) => !lacksBuiltin(error))
+  return unanswered(answers)
 }
 
 function announceRevert({ rollout, deployment: { name, plan, latest }, warn }: Ending): void {
@@ -96,25 +93,16 @@ function announceRevert({ rollout, deployment: { name, plan, latest }, warn }: E
 
 async function waitForRevert(ending: Ending, untold: readonly HostRef[]): Promise<void> {
   const { deployment, changed, warn } = ending
-  const revert = async (one: ChangedHost): Promise<void> =>
-    await (one.older === undefined ? ask(one.portal, CATCH_UP, deployment.name) : revertOlder(one, ending))
+  const revert = async ({ portal }: ChangedHost): Promise<void> => await ask(portal, CATCH_UP, deployment.name)
   const told = changed.filter(({ host }) => !includesHost(untold, host))
   const answers = await askAll(told, revert, changeTimeout(deployment.latest, deployment.latest).timeoutMs)
   for (const { actor, error } of unanswered(answers))
     warn(`the revert has failed on ${failureOn(actor.host, error).message}`)
 }
 
-/** A host of 0.3.0 needs an order. */
-async function revertOlder({ host, portal }: ChangedHost, { deployment, rollout }: Ending): Promise<void> {
-  const change = { name: deployment.name, serial: rollout.serial + 1, hosts: deployment.hosts }
-  const before = statusOn(deployment, host)?.current
-  if (before === undefined) await ask(portal, UNDEPLOY, { ...change, action: 'remove' }, operatorName())
-  else await ask(portal, DEPLOY, { ...change, release: { ...before, origin: originOf(before) } }, operatorName())
-}
-
 /** A spare host can replace a lost one only if it has the release. A missing grant should show now, and not then. */
 async function waitForOtherHosts(change: Plan, { count }: Keep, ending: Ending): Promise<void> {
-  const { rollout, deployment, ordered, changed, hosts, warn } = ending
+  const { rollout, deployment, ordered, hosts, warn } = ending
   const { name, up, running } = deployment
   const plan = mergePlans(deployment.plan, change)
   const eligible = up.filter((host) => isEligible(plan, host))
@@ -125,11 +113,8 @@ async function waitForOtherHosts(change: Plan, { count }: Keep, ending: Ending):
     if (rollout.only === undefined && includesHost(eligible, host)) await ask(portal, CATCH_UP, name, rollout.release)
     await ask(portal, CATCH_UP, name)
   }
-  const tooOld = (host: HostRef): string =>
-    `${showName(host)} follows commands, but not --keep: upgrade greenroom there`
   for (const { actor, error } of unanswered(await askAll(others, catchUp, OTHER_HOSTS_MS)))
-    warn(lacksBuiltin(error) ? tooOld(actor) : `--keep cannot count on ${failureOn(actor, error).message}`)
-  for (const { host, older } of changed) if (older !== undefined) warn(tooOld(host))
+    warn(`--keep cannot count on ${failureOn(actor, error).message}`)
   for (const { actor, silent } of hosts.silent) warn(`${showName(actor)} has not answered: ${silent}`)
   if (count !== 'all' && eligible.length < count)
     warn(`${name} has ${eligible.length} of the ${count} hosts of --keep, until more that match come up`)

@@ -2,10 +2,7 @@
 import type { ProjectVersion } from '../../features/code/scan/project.ts'
 import type { Uploaded } from '../../features/code/transfer/upload.ts'
 import type { HostRef } from '../policy/plan.ts'
-import type { DeployOrder, DeployOutcome } from '../records/deployment.ts'
-
-/** A release as a rollout sends it. The host adds who deployed it, and when. */
-export type Ordered = DeployOrder['release']
+import type { DeployOutcome, Ordered } from '../records/deployment.ts'
 
 /** A `text` is for the user, and may hold a host's control characters. */
 export type RolloutEvent =

@@ -8,14 +8,13 @@ import { CODE_GROUP } from '../../features/code/code-host.ts'
 import { askAll, unanswered, type Unanswered } from '../../nursery/inspect/ask-all.ts'
 import { VITALS } from '../../nursery/events/builtins.ts'
 import { hasFullDisk, readDeployStats } from '../../telemetry/deploy-stats.ts'
-import { DEPLOYMENT_VARIABLES, DEPLOYMENTS, RESTART_DEPLOYMENT } from '../builtins.ts'
+import { DEPLOYMENT_VARIABLES, DEPLOYMENTS } from '../builtins.ts'
 import { DEPLOYED_START_MS, type Release, type Variables } from '../records/deployment.ts'
 import type { HostDeployments } from '../status/merged-deployment.ts'
 import { distinctHosts, findHost, selects } from '../policy/placement.ts'
 import type { HostRef, Selector } from '../policy/plan.ts'
-import { lacksBuiltin } from '../records/lacks-builtin.ts'
 import { readDeployments, readVariables } from '../records/shapes.ts'
-import { failureOn, RolloutError } from './rollout-error.ts'
+import { failureOn } from './rollout-error.ts'
 
 /** How long a command waits for a host's list of deployments. @limit Internal */
 const LIST_MS = 5_000
@@ -70,39 +69,6 @@ export async function askVariables(mesh: MeshAccess, host: HostRef, name: string
   } catch (error) {
     throw failureOn(host, error)
   }
-}
-
-/** Makes sure, before any host is changed, that all can run folders and apply settings. @throws RolloutError */
-export async function requireUpgraded(mesh: MeshAccess, hosts: Hosts, targets: readonly HostRef[]): Promise<void> {
-  const cure = 'upgrade it there, or deploy a file with no settings but --group, --main, --drain and --stop-first'
-  await requireBuiltin(mesh, hosts, targets, DEPLOYMENT_VARIABLES, cure)
-}
-
-/** The same for what release 0.4.0 lacks. @param feature such as `--assets` @throws RolloutError */
-export async function requireRecent(
-  mesh: MeshAccess,
-  hosts: Hosts,
-  targets: readonly HostRef[],
-  feature: string,
-): Promise<void> {
-  await requireBuiltin(mesh, hosts, targets, RESTART_DEPLOYMENT, `upgrade it there, as ${feature} needs 0.5.0`)
-}
-
-/** @param builtin one that does nothing without arguments */
-async function requireBuiltin(
-  mesh: MeshAccess,
-  hosts: Hosts,
-  targets: readonly HostRef[],
-  builtin: typeof DEPLOYMENT_VARIABLES | typeof RESTART_DEPLOYMENT,
-  cure: string,
-): Promise<void> {
-  const asked = hosts.members.filter((member) => targets.some(({ id }) => id === member.id))
-  const answers = await askAll(asked, async (one) => await ask(mesh.portal(one), builtin), LIST_MS)
-  // The caller's next step reports every other failure.
-  const old = unanswered(answers).filter(({ error }) => lacksBuiltin(error))
-  if (old.length === 0) return
-  const names = old.map(({ actor }) => showName(actor)).join(', ')
-  throw new RolloutError('DEPLOY_FAILED', `nothing was changed, because greenroom is too old on ${names}: ${cure}`)
 }
 
 /** False also if the host does not say. */

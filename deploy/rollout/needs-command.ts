@@ -1,8 +1,8 @@
 // Decides whether a rollout runs the release command. It is pure.
-import { type Release, releasesOf, runsAlike } from '../records/deployment.ts'
+import { type Ordered, type Release, releasesOf, runsAlike } from '../records/deployment.ts'
 import { type Deployment, statusOn } from '../status/merged-deployment.ts'
 import type { HostRef } from '../policy/plan.ts'
-import type { Ordered, RolloutEvent } from './events.ts'
+import type { RolloutEvent } from './events.ts'
 import { originOf } from './rollback.ts'
 
 interface Change {

@@ -5,11 +5,10 @@ import { askAll, unanswered } from '../../nursery/inspect/ask-all.ts'
 import { CATCH_UP } from '../builtins.ts'
 import { includesHost } from '../policy/placement.ts'
 import type { HostRef } from '../policy/plan.ts'
-import type { Release } from '../records/deployment.ts'
+import type { Ordered, Release } from '../records/deployment.ts'
 import { type Deployment, deploymentOf, statusOn } from '../status/merged-deployment.ts'
 import type { ChosenRollout } from './choose-rollout.ts'
-import type { OnEvent, Ordered } from './events.ts'
-import { lacksBuiltin } from '../records/lacks-builtin.ts'
+import type { OnEvent } from './events.ts'
 import { changeTimeout, type Hosts, type MeshAccess, portalTo, readHosts } from './hosts.ts'
 import { migrationWarning } from './migration-warning.ts'
 import type { RolloutRequest } from './roll-out.ts'
@@ -120,8 +119,7 @@ async function copyToTargets(
   const fetch = async (host: HostRef): Promise<void> =>
     await ask(portalTo(mesh, hosts, host)!, CATCH_UP, name, target.id)
   for (const { actor, error } of unanswered(await askAll(present, fetch, changeTimeout().timeoutMs)))
-    if (!lacksBuiltin(error))
-      onEvent({ type: 'note', text: `the release cannot be copied to ${failureOn(actor, error).message}` })
+    onEvent({ type: 'note', text: `the release cannot be copied to ${failureOn(actor, error).message}` })
   return deploymentOf(name, (await readHosts(mesh)).answers)
 }
 

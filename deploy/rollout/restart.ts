@@ -6,7 +6,7 @@ import type { HostRef } from '../policy/plan.ts'
 import { readNotes } from '../records/shapes.ts'
 import { type Deployment, statusOn } from '../status/merged-deployment.ts'
 import type { OnEvent } from './events.ts'
-import { changeTimeout, type Hosts, type MeshAccess, portalTo, requireRecent } from './hosts.ts'
+import { changeTimeout, type Hosts, type MeshAccess, portalTo } from './hosts.ts'
 import { failureOn, RolloutError } from './rollout-error.ts'
 import { TrialWatch } from './trial-watch.ts'
 
@@ -27,9 +27,8 @@ interface Restart {
  * @throws RolloutError `TRIAL_FAILED`, or with the code of a host's error
  */
 export async function restartHosts(restart: Restart): Promise<void> {
-  const { deployment, hosts, targets, mesh } = restart
-  await requireRecent(mesh, hosts, targets, 'restart')
-  const watch = new TrialWatch(deployment.name, '')
+  const { deployment, targets } = restart
+  const watch = new TrialWatch(deployment.name)
   const { outcome, fault } = await watch.during(async () => {
     for (const host of targets) {
       await restartHost(host, restart, watch)
@@ -60,8 +59,7 @@ async function restartHost(
   } catch (error) {
     throw failureOn(host, error)
   }
-  // The host knows of no trial, so its status must tell.
-  await watch.add({ host, portal, older: { restarts: 0 } })
+  await watch.add({ host, portal })
 }
 
 async function waitOutTrial(

@@ -1,5 +1,3 @@
-import { hostIdIn } from '../../discovery/records/instance-group.ts'
-import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import { truncate } from '../../node/actor/safe-text.ts'
 import { showName } from '../../node/actor/show-name.ts'
@@ -8,29 +6,28 @@ import { isDiskFull } from '../../node/files/private-files.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { askAll, reasonOf, unanswered } from '../../nursery/inspect/ask-all.ts'
+import { reasonOf } from '../../nursery/inspect/ask-all.ts'
 import { ask, askStream } from '../../rpc/functions/define-builtin.ts'
-import { DEPLOY, DEPLOY_RELEASE, DEPLOY_WITH_COMMAND, DEPLOYMENT_NAME } from '../builtins.ts'
+import { DEPLOY_RELEASE, DEPLOY_WITH_COMMAND } from '../builtins.ts'
 import {
   DEPLOYED_START_MS,
   type DeployOrder,
   type DeployOutcome,
   type DeployProgress,
-  isPlain,
+  type Ordered,
   RELEASE_COMMAND_MS,
   type Variables,
 } from '../records/deployment.ts'
-import { lacksBuiltin } from '../records/lacks-builtin.ts'
 import { readOutcome, readProgress } from '../records/shapes.ts'
 import { type Deployment, statusOn } from '../status/merged-deployment.ts'
 import { describeVerdict } from '../policy/describe-verdict.ts'
 import { earlyChange } from '../policy/place-rollout.ts'
-import { distinctHosts, includesHost } from '../policy/placement.ts'
+import { distinctHosts } from '../policy/placement.ts'
 import { type HostRef, isGood, MAX_FAULT_TEXT, type Rollout, type Verdict } from '../policy/plan.ts'
 import { isFailedStart } from '../records/leaving.ts'
 import type { ChosenRollout } from './choose-rollout.ts'
 import { endRollout } from './end-rollout.ts'
-import type { OnEvent, Ordered } from './events.ts'
+import type { OnEvent } from './events.ts'
 import { changeTimeout, type Hosts, type MeshAccess, portalTo, reportsFullDisk, whyAbsent } from './hosts.ts'
 import { needsCommand, skippedCommandEvent } from './needs-command.ts'
 import { failureOn, RolloutError } from './rollout-error.ts'
@@ -53,9 +50,6 @@ export interface RolloutRequest extends ChosenRollout {
   releaseFor(host: HostRef, portal: Portal): Promise<Ordered | undefined> | Ordered | undefined
 }
 
-/** `isOlder`: the host is of 0.3.0. */
-type OrderOutcome = DeployOutcome & { readonly isOlder: boolean }
-
 /** The order that one host was sent. */
 interface SentOrder {
   readonly host: HostRef
@@ -72,8 +66,6 @@ interface SentOrder {
  * @throws RolloutError `TRIAL_FAILED`, `DEPLOY_INCOMPLETE` if a host was skipped, or with the code of a host's error
  */
 export async function rollOut(request: RolloutRequest, mesh: MeshAccess, onEvent: OnEvent): Promise<void> {
-  const warning = await runCheckWarning(mesh, request.placement.targets)
-  if (warning !== undefined) onEvent({ type: 'warning', text: warning })
   await new RunningRollout(request, mesh, onEvent).run()
 }
 
@@ -201,13 +193,12 @@ class RunningRollout {
     this.#onEvent({ type: 'changing', host, release })
     const outcome = await this.#send(order, portal)
     this.#onEvent({ type: 'changed', host, release, outcome })
-    const restarts = outcome.hasStarted ? 0 : (before?.restarts ?? 0)
-    await this.#watch.add({ host, portal, older: outcome.isOlder ? { restarts } : undefined })
+    await this.#watch.add({ host, portal })
     const earlier = before?.current?.rollout
     return outcome.hasStarted || earlier === undefined || !isGood(earlier)
   }
 
-  async #send(order: SentOrder, portal: Portal): Promise<OrderOutcome> {
+  async #send(order: SentOrder, portal: Portal): Promise<DeployOutcome> {
     const { host, release } = order
     const { deployment } = this.#request
     const { timeoutMs } = changeTimeout(deployment.latest, release)
@@ -223,7 +214,9 @@ class RunningRollout {
     try {
       if (!runsCommand) {
         expectStart()
-        return await sendOrder(portal.with({ timeoutMs }), this.#orderOf(release))
+        return readOutcome(
+          await ask(portal.with({ timeoutMs }), DEPLOY_RELEASE, this.#orderOf(release), operatorName()),
+        )
       }
       order.command = 'running'
       this.#onEvent({ type: 'running command', host, command: release.settings!.releaseCommand! })
@@ -249,7 +242,7 @@ class RunningRollout {
       serial: draft.serial,
       hosts: distinctHosts([...hosts, ...placement.targets]),
       plan: earlyChange(placement, draft),
-      release: { ...release, rollout: this.#rollout },
+      release: { ...release, rollout: this.#rollout! },
       variables,
       checksRuns,
     }
@@ -281,39 +274,15 @@ class RunningRollout {
   }
 }
 
-/** Names the hosts of a rollout that have replicas, but are too old for the whole check of open runs. */
-async function runCheckWarning(mesh: MeshAccess, targets: readonly HostRef[]): Promise<string | undefined> {
-  const members = mesh.members()
-  const replicas = members.filter(({ modules, groups }) => modules.some((kind) => groups.includes(groupOfKind(kind))))
-  const roots = new Set(replicas.map(({ root }) => root))
-  const hosts = new Set(members.filter(({ id }) => roots.has(id)).map(({ id, groups }) => hostIdIn(groups) ?? id))
-  const asked = members.filter((member) => hosts.has(member.id) && includesHost(targets, member))
-  const answers = await askAll(asked, async (host) => await ask(mesh.portal(host), DEPLOYMENT_NAME))
-  // The rollout reports every other failure.
-  const old = unanswered(answers).filter(({ error }) => lacksBuiltin(error))
-  if (old.length === 0) return undefined
-  const names = old.map(({ actor }) => showName(actor)).join(', ')
-  return `warning: ${names} cannot check open runs in a rollback, notice a lost workflow, or follow --ignore-runs: upgrade greenroom there`
-}
-
-async function sendOrder(portal: Portal, order: DeployOrder): Promise<OrderOutcome> {
-  try {
-    return { ...readOutcome(await ask(portal, DEPLOY_RELEASE, order, operatorName())), isOlder: false }
-  } catch (error) {
-    if (!lacksBuiltin(error) || !isPlain(order.release)) throw error
-    return { hasStarted: await ask(portal, DEPLOY, order, operatorName()), notes: [], isOlder: true }
-  }
-}
-
-/** Like {@link sendOrder}, but the host first runs the release's command. */
+/** Sends an order for which the host first runs the release's command. */
 async function sendOrderWithCommand(
   portal: Portal,
   order: DeployOrder,
   onProgress: (progress: Exclude<DeployProgress, { type: 'done' }>) => void,
-): Promise<OrderOutcome> {
+): Promise<DeployOutcome> {
   for await (const item of askStream(portal, DEPLOY_WITH_COMMAND, order, operatorName())) {
     const progress = readProgress(item)
-    if (progress.type === 'done') return { hasStarted: progress.hasStarted, notes: progress.notes, isOlder: false }
+    if (progress.type === 'done') return { hasStarted: progress.hasStarted, notes: progress.notes }
     onProgress(progress)
   }
   throw new ProtocolError('it has not said how the deploy has ended')

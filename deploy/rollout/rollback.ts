@@ -18,7 +18,7 @@ export function rollbackOf({ records, plan }: Deployment, hosts: readonly HostRe
   const statuses = records.filter(({ host }) => includesHost(hosts, host)).map(({ status }) => status)
   const latest = latestOf(statuses.map(({ current }) => current))
   if (latest === undefined) return undefined
-  const rollout = latest.rollout!
+  const rollout = latest.rollout
   if (rollout.origin !== undefined && (rollout.isProven === true || !isBad(rollout)))
     return { isRepeated: true, target: latest, undone: undefined }
   const earlier = statuses
@@ -41,7 +41,7 @@ export function targetOn(record: DeploymentRecord | undefined, target: Release, 
 
 /** A host's newest release from before the target. It keeps its serial, so its host is behind. */
 export function earlierOn(record: DeploymentRecord | undefined, { target, undone }: Rollback): Release | undefined {
-  const kept = releasesOf(record).filter((one) => !isSameRelease(one, undone) && !(one.rollout && isBad(one.rollout)))
+  const kept = releasesOf(record).filter((one) => !isSameRelease(one, undone) && !isBad(one.rollout))
   // A release from after the target was undone by this rollback or an earlier one, unless a rollback chose it.
   const older = kept.find((one) => one.origin !== undefined || one.serial < originOf(target))
   return older && { ...older, origin: originOf(older) }

@@ -1,9 +1,9 @@
 import { upload } from '../../features/code/transfer/upload.ts'
-import { releasesOf, runsAlike } from '../records/deployment.ts'
+import { type Ordered, releasesOf, runsAlike } from '../records/deployment.ts'
 import type { Deployment } from '../status/merged-deployment.ts'
 import type { ChosenRollout } from './choose-rollout.ts'
 import type { DeployedCode } from './deployed-code.ts'
-import type { OnEvent, Ordered } from './events.ts'
+import type { OnEvent } from './events.ts'
 import type { RolloutRequest } from './roll-out.ts'
 
 /** What a deploy sends. */

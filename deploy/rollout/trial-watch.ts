@@ -19,20 +19,19 @@ const isUnhealthy = ({ state }: InstanceStatus): boolean => state === 'unhealthy
 export interface ChangedHost {
   readonly host: HostRef
   readonly portal: Portal
-  /** Set if the host knows of no trial, because it is of 0.3.0 or this is a restart: the restarts that do not count. */
-  readonly older: { readonly restarts: number } | undefined
 }
 
 /** The command's side of a trial. It asks the hosts that were changed, each on its own, until one has bad news. */
 export class TrialWatch {
   readonly changed: ChangedHost[] = []
   readonly #name: string
-  readonly #rollout: string
+  readonly #rollout: string | undefined
   readonly #polls: Promise<void>[] = []
   #verdict: Verdict | undefined
   #stop: () => void = () => {}
 
-  constructor(name: string, rollout: string) {
+  /** @param rollout its id; a restart has none */
+  constructor(name: string, rollout?: string) {
     this.#name = name
     this.#rollout = rollout
   }
@@ -86,12 +85,14 @@ export class TrialWatch {
     currentScope().throwIfCancelled()
   }
 
-  async #ask({ host, portal, older }: ChangedHost, check: TrialCheck): Promise<Verdict> {
-    if (older === undefined) return readVerdict(await ask(portal, CHECK_TRIAL, this.#name, this.#rollout, check))
+  async #ask({ host, portal }: ChangedHost, check: TrialCheck): Promise<Verdict> {
+    if (this.#rollout !== undefined)
+      return readVerdict(await ask(portal, CHECK_TRIAL, this.#name, this.#rollout, check))
+    // After a restart the host knows of no trial, so its status must tell.
     const status = readDeployments(await ask(portal, DEPLOYMENTS)).find(({ name }) => name === this.#name)
     if (status?.current === undefined)
       return { outcome: 'interrupted', fault: { host: host.name, why: 'it was undeployed' } }
-    const isSound = status.state === 'running' && status.restarts <= older.restarts && !status.health?.some(isUnhealthy)
+    const isSound = status.state === 'running' && status.restarts === 0 && !status.health?.some(isUnhealthy)
     if (isSound || status.problem === undefined) return { outcome: 'on trial' }
     return { outcome: 'failed', fault: { host: host.name, why: status.problem } }
   }

@@ -201,11 +201,10 @@ export class Deployer {
   }
 
   #open(name: string): HostedDeployment {
-    const hosted =
-      this.#hosted.get(name) ??
-      new HostedDeployment(this.runtime, name, new ReleaseFiles(this.store, name, () => this.records.get(name)))
-    this.#hosted.set(name, hosted)
-    return hosted
+    return this.#hosted.getOrInsertComputed(name, () => {
+      const files = new ReleaseFiles(this.store, name, () => this.records.get(name))
+      return new HostedDeployment(this.runtime, name, files)
+    })
   }
 
   async #cleanUp(hosted: HostedDeployment): Promise<void> {

@@ -232,16 +232,14 @@ export class HostedDeployment {
 
 /** While a database is down, a host must still be able to revert, roll back or join. */
 function needsHealth({ rollout }: Release, old: RunningRelease | undefined): boolean {
-  const isKnownGood = rollout !== undefined && (rollout.outcome === 'passed' || rollout.isProven === true)
+  const isKnownGood = rollout.outcome === 'passed' || rollout.isProven === true
   return !isKnownGood || old?.hasHealthyInstance() === true
 }
 
 /** @throws GreenroomError `DEPLOY_FAILED` */
 async function startChecked(next: RunningRelease, check: RunCheck | undefined, caller: CancelScope): Promise<void> {
-  const starting = untilCancelled(caller, next.startOnce())
-  if (check === undefined) return await starting
-  await starting.catch((error: unknown) => check.rethrowWithAdvice(error))
-  await caller.run(async () => await check.afterStart(next))
+  await untilCancelled(caller, next.startOnce())
+  await caller.run(async () => await check?.afterStart(next))
 }
 
 /** For the error of a release that started beside the old one. */

@@ -117,7 +117,7 @@ export class Instance implements Supervised {
   status(): InstanceStatus {
     const problem = this.#monitor?.problem
     const restarts = this.#restartsBefore + this.recorder.restartCount
-    // Released builds refuse a status with a state that they do not know.
+    // A command refuses a status with a state that it does not know.
     if (this.state === 'stopping') return { state: 'restarting', restarts, problem }
     return { state: this.state === 'running' && problem !== undefined ? 'unhealthy' : this.state, restarts, problem }
   }

@@ -1,33 +1,25 @@
-// A release replays the open runs of its own workflows. Only its host can see that it lacks a workflow, or is too old for one.
+// A release replays the open runs of its own workflows. Only its host can see that it lacks a workflow.
 import { setTimeout as delay } from 'node:timers/promises'
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import { hostIdIn } from '../../discovery/records/instance-group.ts'
 import { groupOfKind } from '../../discovery/records/overflow.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
-import { LIST } from '../../durable/kind/protocol.ts'
-import { OPEN_STATUSES } from '../../durable/kind/run-state.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { currentSignal } from '../../node/scopes/cancel-scope.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
-import { readVitals } from '../../nursery/inspect/read-vitals.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { readEntities } from '../../telemetry/read-entities.ts'
 import { DEPLOYMENT_NAME, OPEN_RUNS, type OpenRuns, TRIAL_WARNING } from '../builtins.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
 import type { Release } from '../records/deployment.ts'
-import { lacksBuiltin } from '../records/lacks-builtin.ts'
-import { isFailedStart } from '../records/leaving.ts'
 import { LATE_WORKFLOW_MS, scaled } from '../waits.ts'
 import type { RunningRelease } from './running-release.ts'
 
 /** How long a host waits for a replica's answer about its runs. It then warns, and goes on. @limit Internal */
 const RUN_ANSWER_MS = 5_000
 const SERVED_POLL_MS = 50
-
-const NO_RUNS: OpenRuns = { count: 0, version: 0 }
 
 /** How long a host waits for an instance to name its deployment. It then goes by the instance's own name. @limit Internal */
 const DEPLOYMENT_NAME_MS = 2_000
@@ -82,16 +74,7 @@ export class RunCheck {
   /** @throws GreenroomError `DEPLOY_FAILED` if the new release must not take over */
   async afterStart(next: RunningRelease): Promise<void> {
     await this.#requireServed(next)
-    const outdated = await this.#askNewReplicas()
-    await this.#requireReadable(outdated)
-  }
-
-  /** Names the flag in the error of a rollback's start. A replica of 0.5.0 that refuses the runs does not know it. */
-  rethrowWithAdvice(error: unknown): never {
-    const isRollback = this.#context.release.origin !== undefined
-    if (!isRollback || this.#oldReplicas.size === 0 || !isFailedStart(error)) throw error
-    const advice = 'if open runs are the cause, deploy a fix instead, or roll back with --ignore-runs'
-    throw new GreenroomError('DEPLOY_FAILED', `${(error as Error).message}\n${advice}`)
+    await this.#passOnWarnings()
   }
 
   async #requireServed(next: RunningRelease): Promise<void> {
@@ -104,10 +87,10 @@ export class RunCheck {
     const lost = needed.filter((kind) => unserved.includes(kind))
     if (lost.length === 0) return
     const counted = lost.map((kind) => `${kind} (${this.#openRuns.get(kind)!.count})`).join(', ')
-    throw refusal(
-      `this release does not serve workflows that have open runs: ${counted}`,
-      "Keep each under its old name until its runs have ended, or end them with 'greenroom runs cancel'",
-    )
+    const cause = `this release does not serve workflows that have open runs: ${counted}`
+    const cure = "Keep each under its old name until its runs have ended, or end them with 'greenroom runs cancel'"
+    const override = 'With --ignore-runs, the release starts anyway, and the runs wait in the store'
+    throw new GreenroomError('DEPLOY_FAILED', `${cause}. ${cure}. ${override}`)
   }
 
   /** A folder counts as ready when it listens or has stayed up, which can be long before it joins the mesh. */
@@ -116,7 +99,7 @@ export class RunCheck {
     const deadline = performance.now() + (release.start === undefined ? scaled(LATE_WORKFLOW_MS) : startMs)
     while ((await this.#findLost(kinds)).length > 0 && next.state === 'running' && performance.now() <= deadline)
       await delay(SERVED_POLL_MS, undefined, { signal: currentSignal() })
-    if (next.state !== 'running') this.rethrowWithAdvice(next.failure())
+    if (next.state !== 'running') throw next.failure()
   }
 
   /** Returns the kinds that no staying replica serves. One that appears meanwhile does not count yet, as it may be old. */
@@ -141,36 +124,17 @@ export class RunCheck {
       for (const kind of kinds) this.#oldReplicas.set(kind, record)
   }
 
-  /** Passes on the warnings of their trials. Returns the peer ids of those that have greenroom 0.5.0. */
-  async #askNewReplicas(): Promise<string[]> {
+  /** A new replica warns if it could not check all open runs. */
+  async #passOnWarnings(): Promise<void> {
     const { runtime, name, note } = this.#context
     const { replicas, unknown } = await findDeployedReplicas(runtime, name, [runtime.self.id])
     const started = [...replicas.map(({ record }) => record), ...unknown].filter((one) => !this.#isReplaced(one))
     const answers = await askAll(started, async (one) => await ask(this.#portal(one), TRIAL_WARNING), RUN_ANSWER_MS)
-    const outdated: string[] = []
     for (const answer of answers) {
       if (typeof answer.value === 'string') note(answer.value)
-      if (answer.silent === undefined) continue
-      if (lacksBuiltin(answer.error)) outdated.push(answer.actor.peerId)
-      else if (!unknown.includes(answer.actor))
+      if (answer.silent !== undefined && !unknown.includes(answer.actor))
         note(`${answer.actor.name} has not said whether it has checked all open runs: ${answer.silent}`)
     }
-    return outdated
-  }
-
-  async #requireReadable(outdated: readonly string[]): Promise<void> {
-    const downgraded = [...this.#oldReplicas.keys()].filter((kind) => {
-      const staying = this.#stayingReplicas(kind)
-      return staying.length > 0 && staying.every(({ peerId }) => outdated.includes(peerId))
-    })
-    await this.#readOpenRuns(downgraded)
-    this.#noteUnread(downgraded)
-    const refused = downgraded.filter((kind) => this.#openRuns.get(kind)!.version > 0)
-    if (refused.length === 0) return
-    throw refusal(
-      `this release has greenroom 0.5.0, which cannot go on with some open runs of ${refused.join(', ')}`,
-      'Let those end first, or deploy its code with a newer greenroom',
-    )
   }
 
   /** Those of the new release, of other deployments and programs, and of hosts that the rollout leaves out. */
@@ -187,9 +151,9 @@ export class RunCheck {
   async #readOpenRuns(kinds: readonly string[]): Promise<void> {
     const unread = kinds.filter((kind) => !this.#openRuns.has(kind))
     const read = async (kind: string): Promise<OpenRuns> =>
-      await askOpenRuns(this.#portal(this.#oldReplicas.get(kind)!), kind)
+      await ask(this.#portal(this.#oldReplicas.get(kind)!), OPEN_RUNS, kind)
     for (const { actor: kind, value, silent } of await askAll(unread, read, RUN_ANSWER_MS))
-      this.#openRuns.set(kind, value ?? { ...NO_RUNS, problem: silent })
+      this.#openRuns.set(kind, value ?? { count: 0, problem: silent })
   }
 
   #noteUnread(kinds: readonly string[]): void {
@@ -205,29 +169,6 @@ export class RunCheck {
   #portal(record: ActorRecord): Portal {
     return this.#context.runtime.rpc.portal(targetOf(record))
   }
-}
-
-async function askOpenRuns(replica: Portal, kind: string): Promise<OpenRuns> {
-  try {
-    return await ask(replica, OPEN_RUNS, kind)
-  } catch (error) {
-    if (!lacksBuiltin(error)) throw error
-    return await askOlderReplica(replica, kind)
-  }
-}
-
-/** The same for greenroom 0.5.0 and earlier. */
-async function askOlderReplica(replica: Portal, kind: string): Promise<OpenRuns> {
-  const served = readEntities(await readVitals(replica, { brief: true }))
-  if (served.find((one) => one.kind === kind)?.runs === undefined) return NO_RUNS
-  const query = { where: { status: { in: OPEN_STATUSES } }, count: true }
-  const [count] = await Array.fromAsync(replica.stream(`${kind}#${LIST}`, query))
-  return { count: Number(count), version: 0 }
-}
-
-function refusal(cause: string, cure: string): GreenroomError {
-  const override = 'With --ignore-runs, the release starts anyway, and the runs wait in the store'
-  return new GreenroomError('DEPLOY_FAILED', `${cause}. ${cure}. ${override}`)
 }
 
 /**

@@ -39,7 +39,7 @@ export interface DeploymentRow {
   readonly problem: string | null
   /** Set if the actor or a descendant cannot use the store of its entities, or has another one than other members. */
   readonly storeFault: 'unusable' | 'mismatch' | null
-  /** Each instance, and why it is unhealthy. Empty for a host of 0.3.0. */
+  /** Each instance, and why it is unhealthy. */
   readonly health: readonly (Omit<InstanceStatus, 'problem'> & { readonly problem: string | null })[]
   readonly activity: RowActivity | null
   /** Whether the host runs a release that has failed its trial, on any host. */
@@ -108,9 +108,9 @@ function rowsOf(deployment: Deployment): DeploymentRow[] {
   return distinctHosts([...hosts, ...running, ...waiting, ...eligible, ...busy]).map((host) => {
     const status: Partial<DeploymentStatus> = statusOn(deployment, host) ?? {}
     const state = stateOn(deployment, host)
-    const { current, ready = state === 'running' ? 1 : 0, actor = null, restarts = 0, problem = null } = status
+    const { current, ready = 0, actor = null, restarts = 0, problem = null } = status
     const isWanted = includesHost(hosts, host)
-    const mayRun = isWanted || includesHost(eligible, host) || current?.rollout?.outcome === 'on trial'
+    const mayRun = isWanted || includesHost(eligible, host) || current?.rollout.outcome === 'on trial'
     const isLevel = mayRun && isSameRelease(current, deployment.latest)
     return {
       name,
@@ -125,7 +125,7 @@ function rowsOf(deployment: Deployment): DeploymentRow[] {
       storeFault: null,
       health: (status.health ?? []).map((instance) => ({ ...instance, problem: instance.problem ?? null })),
       activity: activityOf(status.activity, includesHost(waiting, host)),
-      failedTrial: plan.rollouts.some(({ id, outcome }) => id === current?.rollout?.id && outcome === 'failed'),
+      failedTrial: plan.rollouts.some(({ id, outcome }) => id === current?.rollout.id && outcome === 'failed'),
       ...shared,
     }
   })

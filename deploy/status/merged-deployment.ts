@@ -1,17 +1,8 @@
 // Merges what the hosts say about one deployment. It is pure.
 import { type DeploymentStatus, readyReleasesOf, type Release, releasesOf, runsAlike } from '../records/deployment.ts'
 import { mustRevert } from '../policy/next-step.ts'
-import { upgradeRecord } from '../policy/older-release.ts'
 import type { Seen } from '../policy/place-rollout.ts'
-import {
-  compareHosts,
-  distinctHosts,
-  findHost,
-  holdersOf,
-  type Host,
-  isEligible,
-  missedHostsOf,
-} from '../policy/placement.ts'
+import { compareHosts, distinctHosts, holdersOf, type Host, isEligible, missedHostsOf } from '../policy/placement.ts'
 import { emptyPlan, type HostRef, mergePlans, newestFirst, type Plan } from '../policy/plan.ts'
 
 /** One host's answer to `deployments`. */
@@ -27,30 +18,25 @@ export interface Deployment extends Seen {
   readonly serial: number
   /** The latest release that any host runs, or else keeps. */
   readonly latest: Release | undefined
-  /** The hosts that have a record. Each release here has its `rollout`, also on a host of 0.3.0. */
+  /** The hosts that have a record. */
   readonly records: readonly { readonly host: HostRef; readonly status: DeploymentStatus }[]
 }
 
 /** @param answers only from the hosts that have answered */
 export function deploymentOf(name: string, answers: readonly HostDeployments[]): Deployment {
-  const told = answers.flatMap(({ host, deployments }) =>
+  const records = answers.flatMap(({ host, deployments }) =>
     deployments
       .filter((status) => status.name === name)
       .map((status) => ({ host: { name: host.name, id: host.id }, status })),
   )
-  const known = told.flatMap(({ status }) => status.plan ?? []).reduce(mergePlans, emptyPlan(name))
-  const records = told.map(({ host, status }) => ({ host, status: withRollouts(status, known) }))
   const statuses = records.map(({ status }) => status)
-  const rollouts = statuses.flatMap(readyReleasesOf).flatMap(({ rollout }) => rollout ?? [])
+  const known = statuses.map((status) => status.plan).reduce(mergePlans, emptyPlan(name))
+  const rollouts = statuses.flatMap(readyReleasesOf).map(({ rollout }) => rollout)
   const plan = mergePlans(known, { ...emptyPlan(name), rollouts })
 
   const up = byLoad(answers)
   const serial = Math.max(0, ...statuses.map((status) => status.serial))
-  const hosts = wantedHosts(
-    plan,
-    up,
-    statuses.filter((status) => status.serial === serial),
-  )
+  const hosts = wantedHosts(plan, up)
   const running = records.filter(({ status }) => status.state !== 'undeployed').map(({ host }) => host)
   const currents = statuses.flatMap(({ current }) => current ?? [])
   const stays = ({ rollout }: Release): boolean => !mustRevert(rollout)
@@ -64,8 +50,8 @@ export function statusOn({ records }: Deployment, { id }: HostRef): DeploymentSt
 
 /** A host that lacked the release of a rollback has that rollout too, but a lower serial. */
 export function latestOf(releases: readonly (Release | undefined)[]): Release | undefined {
-  const known = releases.filter((release): release is Release => release?.rollout !== undefined)
-  return known.sort((a, b) => newestFirst(a.rollout!, b.rollout!) || b.serial - a.serial)[0]
+  const known = releases.filter((release) => release !== undefined)
+  return known.sort((a, b) => newestFirst(a.rollout, b.rollout) || b.serial - a.serial)[0]
 }
 
 export function isSameRelease(a: Release | undefined, b: Release | undefined): boolean {
@@ -80,15 +66,8 @@ function byLoad(answers: readonly HostDeployments[]): Host[] {
   return loads.toSorted((a, b) => a.load - b.load || compareHosts(a.host, b.host)).map(({ host }) => host)
 }
 
-function withRollouts(status: DeploymentStatus, known: Plan): DeploymentStatus {
-  return status.plan === undefined ? { ...upgradeRecord(status, known), plan: undefined } : status
-}
-
-/** @param newest the records with the highest serial */
-function wantedHosts(plan: Plan, up: readonly Host[], newest: readonly DeploymentStatus[]): HostRef[] {
+function wantedHosts(plan: Plan, up: readonly Host[]): HostRef[] {
   const keep = plan.rule?.keep
   const present = keep?.count === 'all' ? up.filter((host) => isEligible(plan, host)) : holdersOf(plan, up)
-  const withoutPlan = keep === undefined ? newest.filter((status) => status.plan === undefined) : []
-  const named = withoutPlan.flatMap(({ hosts }) => hosts).map((host) => findHost(up, host) ?? host)
-  return distinctHosts([...present, ...missedHostsOf(plan, up), ...named])
+  return distinctHosts([...present, ...missedHostsOf(plan, up)])
 }

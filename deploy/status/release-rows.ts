@@ -34,5 +34,5 @@ export function releaseRows({ name, plan: { rollouts }, records }: Deployment): 
 /** A host that lacked the release of a rollback has that rollout, but runs an earlier release. */
 function rolloutOf(current: Release, rollouts: readonly Rollout[]): Rollout | undefined {
   const own = rollouts.filter(({ release }) => release === current.id)
-  return own.find(({ id }) => id === current.rollout?.id) ?? own[0]
+  return own.find(({ id }) => id === current.rollout.id) ?? own[0]
 }

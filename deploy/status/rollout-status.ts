@@ -88,5 +88,5 @@ function wasReverted(deployment: Deployment, rollout: Rollout): boolean {
 }
 
 function changedHosts({ records }: Deployment, { id }: Rollout): HostRef[] {
-  return records.filter(({ status }) => status.current?.rollout?.id === id).map(({ host }) => host)
+  return records.filter(({ status }) => status.current?.rollout.id === id).map(({ host }) => host)
 }

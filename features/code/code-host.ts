@@ -3,7 +3,7 @@ import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import type { CodeStore } from './cache/code-store.ts'
 import type { CodeReceiver } from './transfer/receiver.ts'
 
-/** The group of all roots with `allowCode`. Older releases are never in it. */
+/** The group of all roots with `allowCode`. */
 export const CODE_GROUP = 'greenroom:code'
 
 /** Set for each root with `allowCode`, as soon as its runtime exists. */

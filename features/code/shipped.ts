@@ -18,7 +18,7 @@ export interface Shipped extends ShippedOrder {
 
 const MODULE_NAME = /^code:([0-9a-f]{64})\/(.+)$/s
 
-/** Names a file of a tree in a spawn order. Older releases refuse such a name, and so never run their own copy. */
+/** Names a file of a tree in a spawn order. */
 export function shippedName(tree: string, path: string): string {
   return `code:${tree}/${path}`
 }

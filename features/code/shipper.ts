@@ -69,12 +69,10 @@ export class Shipper {
 
   async #join(host: Target, files: readonly string[], signal: AbortSignal): Promise<Sendable> {
     const key = JSON.stringify([host.id, files])
-    let shared = this.#uploads.get(key)
-    if (shared === undefined) {
+    const shared = this.#uploads.getOrInsertComputed(key, () => {
       const scope = new CancelScope(this.#runtime.scope)
-      shared = { scope, done: scope.run(async () => await this.#upload(host, files)), waiting: 0 }
-      this.#uploads.set(key, shared)
-    }
+      return { scope, done: scope.run(async () => await this.#upload(host, files)), waiting: 0 }
+    })
     shared.waiting++
     const aborted = Promise.withResolvers<never>()
     const unlisten = onAbort([signal], aborted.reject)

@@ -36,7 +36,7 @@ export function showUserPathsInStacks(shipped: Shipped): void {
   }
 }
 
-/** Such as `greenroom 0.3.0 on Node 24.2.0`. */
+/** As in `greenroom VERSION on Node VERSION`. */
 export function ownVersions(): string {
   return `greenroom ${GREENROOM_VERSION} on Node ${process.versions.node}`
 }
@@ -104,7 +104,7 @@ function workingDirectory(): string {
 
 /** Matches the working copy and each tree of the store, with the final separator. @param form turns a path into the sought text */
 function anyTopOf({ store, copy }: Shipped, form: (path: string) => string): RegExp {
-  const literal = (folder: string): string => form(folder + sep).replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`)
+  const literal = (folder: string): string => RegExp.escape(form(folder + sep))
   const anyTree = String.raw`${literal(treeFolder(store, ''))}[0-9a-f]{64}[/\\]`
   return new RegExp(copy === undefined ? anyTree : `${anyTree}|${literal(copy)}`, 'g')
 }

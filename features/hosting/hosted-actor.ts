@@ -1,7 +1,7 @@
 import type { Readable } from 'node:stream'
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import { profiles } from '../../discovery/records/profile.ts'
-import { Cancelled, describeError, NotExposed } from '../../node/errors/errors.ts'
+import { Cancelled, describeError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
@@ -91,7 +91,7 @@ export class HostedActor {
     this.owner = options.owner
     this.#ownerWasThere = runtime.discovery.state.registry.get(this.owner) !== undefined
     const { owner, name, bootTimeoutMs } = order
-    const graceMs = order.normalGraceMs ?? order.graceMs
+    const graceMs = order.normalGraceMs
     this.#process = new ActorProcess(
       (events) => this.#start(events),
       makeBootMessage(
@@ -322,15 +322,7 @@ export class HostedActor {
     const root = registry.get(registry.get(this.owner)?.root ?? '')
     if (root === undefined || root.peerId === this.owner || !this.connected) return
     const portal = runtime.rpc.portal(targetOf(root))
-    const isVouched = await failAfter(order.lostAfterMs, async () => {
-      try {
-        return await ask(portal, VOUCH, this.placement)
-      } catch (error) {
-        // A root of an older release only shows that it is there.
-        if ((error as Error).cause instanceof NotExposed) return true
-        throw error
-      }
-    })
+    const isVouched = await failAfter(order.lostAfterMs, async () => await ask(portal, VOUCH, this.placement))
     if (isVouched === true) this.#renew(beat)
   }
 
@@ -340,7 +332,7 @@ export class HostedActor {
     this.#answered = Math.max(this.#answered, beat)
     if (this.#exited) return
     const leftMs = this.#answered + order.lostAfterMs - this.#elapsed
-    // An owner of an older release does not allow for the wait until the next heartbeat.
+    // The lease may end between two heartbeats.
     stopTimer(this.#leaseTimer)
     this.#leaseTimer = startMeshTimer(Math.max(0, leftMs) + LEASE_SLACK_MS, () => this.#heartbeat())
     const killMs = leftMs + lostEndMs(order.graceMs) - LATE_END_MS

@@ -37,7 +37,7 @@ const orderShape = v.object({
   metadata: record,
   logLevel: v.oneOf(...LOG_LEVELS),
   graceMs: ms,
-  normalGraceMs: v.nullish(ms),
+  normalGraceMs: ms,
   drainMs: v.optional(ms),
   bootTimeoutMs: v.between(1, MAX_TIMEOUT_MS),
   treeKey: v.bytes(TREE_KEY_BYTES),
@@ -71,7 +71,6 @@ export function checkOrder(wire: unknown, runtime: ActorRuntime): CheckedOrder {
       return { name, namespace }
     }),
     metadata: checkMetadata(order.metadata),
-    normalGraceMs: order.normalGraceMs ?? order.graceMs,
     bootTimeoutMs: Math.min(BOOT_TIMEOUT_MS, order.bootTimeoutMs),
     limits,
     stacks: stackPolicyType(sent['stacks'], 'stacks'),

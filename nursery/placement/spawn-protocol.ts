@@ -59,8 +59,8 @@ export interface SpawnOrder {
   readonly graceMs: number
   /** Milliseconds that calls in flight get in a drain. */
   readonly drainMs?: number | undefined
-  /** The grace period at a normal end, such as that of a finished one-shot; default `graceMs`. */
-  readonly normalGraceMs?: number
+  /** The grace period at a normal end, such as that of a finished one-shot. */
+  readonly normalGraceMs: number
   readonly bootTimeoutMs: number
   readonly limits: ActorLimits
   /** A key shared by the actor, its descendants and its owner. */

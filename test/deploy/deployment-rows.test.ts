@@ -1,19 +1,29 @@
+// What a command makes of records that were stored without a plan.
 import { expect, test } from 'vitest'
 import type { DeploymentStatus, Release } from '../../deploy/records/deployment.ts'
+import { upgradeRecord, upgradeRelease } from '../../deploy/records/upgrade-record.ts'
 import { deploymentRows, showState } from '../../deploy/status/deployment-rows.ts'
 import { deploymentOf, type HostDeployments } from '../../deploy/status/merged-deployment.ts'
 import { rollbackOf } from '../../deploy/rollout/rollback.ts'
 import { hostNamed as ref } from './policy/hosts.ts'
 
 /** Later releases have earlier times, so a comparison of clocks would fail every test. */
-function release(id: string, serial: number, version = id): Release {
+function release(id: string, serial: number, version = id, origin?: number): Release {
   const settings = { entry: 'shop.ts', project: 'file:///shop/', groups: [], drainMs: 0, stopFirst: false }
-  return { ...settings, id, serial, version, by: 'ada', at: 100 - serial }
+  return upgradeRelease({ ...settings, id, serial, origin, version, by: 'ada', at: 100 - serial })
 }
 
 function status(serial: number, hosts: string[], current?: Release, previous?: Release): DeploymentStatus {
   const state = current === undefined ? 'undeployed' : 'running'
-  return { name: 'shop', serial, hosts: hosts.map((name) => ref(name)), current, previous, state, restarts: 0 }
+  return upgradeRecord({
+    name: 'shop',
+    serial,
+    hosts: hosts.map((name) => ref(name)),
+    current,
+    previous,
+    state,
+    restarts: 0,
+  })
 }
 
 function statesOf(byHost: Record<string, DeploymentStatus | undefined>): string[] {
@@ -28,8 +38,8 @@ function statesOf(byHost: Record<string, DeploymentStatus | undefined>): string[
 
 const [one, two] = [release('one', 1), release('two', 2)]
 
-test('the newest record says which hosts are behind, missing or away', () => {
-  expect(statesOf({ a: status(2, ['a', 'b', 'c', 'd'], two), b: status(1, ['b', 'x'], one), c: undefined })).toEqual([
+test('the records say which hosts are behind, missing or away', () => {
+  expect(statesOf({ a: status(2, ['a', 'b', 'c', 'd'], two), b: status(1, ['b'], one), c: undefined })).toEqual([
     'a running',
     'b running, behind',
     'c missing, behind',
@@ -67,7 +77,7 @@ test('a rollback undoes the latest rollout, unless that is a rollback', () => {
   }
   expect(targetOf(status(1, [], one))).toBeUndefined()
   expect(targetOf(status(2, [], two, one), status(1, [], one, release('zero', 0)))).toBe('one')
-  const back = status(3, [], { ...release('one', 3), origin: 1 })
+  const back = status(3, [], release('one', 3, 'one', 1))
   expect(targetOf(back, status(2, [], two, one))).toBe('one')
   expect(targetOf(back, status(1, [], one, release('zero', 0)))).toBe('one')
 })

@@ -10,7 +10,6 @@ import { eventually } from '../support/eventually.ts'
 import { deadline } from '../support/headroom.ts'
 import { ROOT_IS_UP } from '../support/lines.ts'
 import { pollSlowly } from '../support/poll-slowly.ts'
-import { releasedBuild } from '../support/released.ts'
 import { diagnose, expectStates } from './states.ts'
 import { Host, hostHere, LISTEN, useStudio } from './studio.ts'
 import { command, NEVER_LOADS, price, rows } from './support.ts'
@@ -246,11 +245,9 @@ test('output is read from the laptop, also live and after a crash, and the last 
   expect((await command(0, 'logs')).stdout).not.toContain('no stock')
 })
 
-test('this release and the last one print the history of deployments', async () => {
+test('the history has deploys and undeploys', async () => {
   await using alpha = await up('alpha')
   await deploy(0, studio.project.write('one'), '--on', 'alpha')
   await command(0, 'undeploy', 'shop')
   expect(await alpha.machine.run('history')).toMatch(/@\S+ .*deployed .*shop[^]*undeployed .*shop/)
-  const older = alpha.machine.with({ build: await releasedBuild('0.2.0') })
-  expect(await older.run('history')).toMatch(/recorded deployed shop[^]*recorded undeployed shop/)
 })

@@ -2,17 +2,12 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
-import { STORE_PAGE } from '../../durable/store/format.ts'
 import { findActors, joinMesh } from '../../index.ts'
 import { greenroom } from '../cli/support/greenroom.ts'
 import { ChangingShop } from '../durable/workflow/changing-shop.ts'
-import { declare, range, until } from '../durable/workflow/support.ts'
-import { fromSources } from '../package/support/builds.ts'
+import { declare, until } from '../durable/workflow/support.ts'
 import { eventually } from '../support/eventually.ts'
 import { deadline } from '../support/headroom.ts'
-import { INSTALL_MS } from '../support/installed.ts'
-import { ROOT_IS_UP } from '../support/lines.ts'
-import { startProgram } from '../support/program.ts'
 import { Host, hostHere, useStudio } from './studio.ts'
 import { command as withoutTrial, rows, startCommand } from './support.ts'
 
@@ -146,32 +141,6 @@ describe('a deployed folder', () => {
     )
     expect(await refusalOf(shop.writeProgram({}, { options }), '--start-timeout', '5s')).toMatch(LOST)
   })
-
-  describe('with greenroom 0.5.0', { timeout: INSTALL_MS }, () => {
-    beforeEach(async () => {
-      const { library } = await fromSources('0.5.0')
-      await hostHere(studio)
-      await command(0, 'deploy', shop.writeProgram({ order: ['charge'] }, {}, library), '--on', 'alpha')
-    }, INSTALL_MS)
-
-    test('cannot lose a workflow', async () => {
-      await startRun()
-      expect(await refusalOf(shop.writeProgram({}), '--start-timeout', '5s')).toMatch(LOST)
-    })
-
-    test.for([
-      { step: 'fraud', refusal: /"17" of order .*--ignore-runs/s },
-      { step: 'show', refusal: /0\.5\.0.* order.*--ignore-runs/ },
-    ])('is restored only after a run with $step has ended', async ({ step, refusal }) => {
-      await command(0, 'deploy', shop.writeProgram({ order: [step, 'charge'] }))
-      // That release notices a newer row by itself only on the store's first page.
-      await Promise.all(range(STORE_PAGE).map((index) => order.get(`0-${index}`).signal('approval')))
-      await startRun()
-      expect(await refusalOf('shop', '--rollback')).toMatch(refusal)
-      await finishRun()
-      await command(0, 'deploy', 'shop', '--rollback')
-    })
-  })
 })
 
 describe('the first of two hosts', () => {
@@ -215,19 +184,4 @@ describe('the first of two hosts', () => {
     expect(await refusal).toMatch(LOST)
     expect(await versions()).toEqual(first)
   })
-})
-
-test('a rollback on a host of 0.5.0 goes ahead, and says that it has no check', { timeout: INSTALL_MS }, async () => {
-  const old = await fromSources('0.5.0')
-  const args = ['up', '--mesh', 'studio', '--name', 'alpha', '--profile', 'lan', '--allow-code']
-  const host = await startProgram(old.command, { args })
-  try {
-    await host.waitForLine(ROOT_IS_UP, 30_000)
-    await command(0, 'deploy', shop.write({ order: [] }, {}, old.library), '--on', 'alpha')
-    await command(0, 'deploy', shop.write({ order: ['new'] }, {}, old.library))
-    expect((await command(0, 'deploy', 'shop', '--rollback')).stderr).toMatch(/alpha.* cannot check open runs/)
-  } finally {
-    host.kill('SIGTERM')
-    await host.waitForExit(20_000)
-  }
 })

@@ -3,7 +3,6 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import {
-  DEPLOY,
   DEPLOY_RELEASE,
   DEPLOY_WITH_COMMAND,
   DEPLOYMENT_VARIABLES,
@@ -79,8 +78,8 @@ test('a host refuses malformed orders, and writes no record outside its folder',
     { entry: 'C:\\shop.ts' },
     { version: '..' },
   ]) {
-    const order = { ...record, serial: 9, release: { ...current!, ...bad } }
-    await expect(ask(portal, DEPLOY, order)).rejects.toThrow('the order is malformed')
+    const order = { ...record, serial: 9, checksRuns: false, release: { ...current!, ...bad } }
+    await expect(ask(portal, DEPLOY_RELEASE, order)).rejects.toThrow('the order is malformed')
   }
   await expect(ask(portal, UNDEPLOY, { ...record, action: 'remove' })).rejects.toThrow('another command')
   const start = { url: '', main: 'serve', startMs: 1_000 }
@@ -104,16 +103,12 @@ test('without the right to ship code, a member can roll a folder back, but neith
   const current = status!.current!
   const script = { ...current, start: { ...current.start!, run: 'node -e 0' } }
   const variable = { ...current, settings: { ...current.settings, variables: { id: 'new', names: ['A'] } } }
-  const later = { ...current.rollout!, id: 'later', serial: 9, stamp: Date.now() }
-  // The command of 0.3.0 sends no rollout.
+  const later = { ...current.rollout, id: 'later', serial: 9, stamp: Date.now() }
   const fallback = { ...current, start: { ...current.start!, lenientBefore: 'node -e 0' } }
-  const releases = [script, variable, fallback].flatMap((one) =>
-    [later, undefined].map((rollout) => ({ ...one, rollout })),
-  )
-  for (const release of releases) {
-    const order = { ...status!, serial: 9, release, variables: [['A', '2']] as const }
+  for (const changed of [script, variable, fallback]) {
+    const release = { ...changed, rollout: later }
+    const order = { ...status!, serial: 9, checksRuns: false, release, variables: [['A', '2']] as const }
     await expect(ask(portal, DEPLOY_RELEASE, order)).rejects.toThrow("'code'")
-    await expect(ask(portal, DEPLOY, order)).rejects.toThrow("'code'")
     await expect(Array.fromAsync(askStream(portal, DEPLOY_WITH_COMMAND, order))).rejects.toThrow("'code'")
   }
   expect((await command(1, 'exec', 'site', '--', 'true')).stderr).toContain("'code'")

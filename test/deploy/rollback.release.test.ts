@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { DeploymentStatus, Release } from '../../deploy/records/deployment.ts'
+import { upgradeRecord, upgradeRelease } from '../../deploy/records/upgrade-record.ts'
 import { deploymentOf } from '../../deploy/status/merged-deployment.ts'
 import { earlierOn, rollbackOf, targetOn } from '../../deploy/rollout/rollback.ts'
 import { hostNamed } from './policy/hosts.ts'
@@ -14,23 +15,26 @@ const step = fc.record({
   reach: fc.integer({ min: 1, max: 8 }),
 })
 
-test('whichever commands hosts of 0.3.0 miss, a rollback leaves the bad version and brings no undone version back', async () => {
+test('whichever commands hosts without plans have missed, a rollback leaves the bad version and brings no undone version back', async () => {
   const holds = fc.property(fc.array(step, { maxLength: 12, size: 'max' }), (steps) => {
     const records = new Map<number, DeploymentStatus>()
     let bad: string | undefined
     for (const [index, { isRollback, away, reach }] of steps.entries()) {
       const serial = index + 1
       const reached = HOSTS.filter((host) => !away.includes(host))
-      const apply = (host: number, current: Release): unknown =>
-        records.set(host, {
-          name: 'a',
-          serial,
-          hosts: [],
-          current,
-          previous: current.origin === undefined ? records.get(host)?.current : undefined,
-          state: 'running',
-          restarts: 0,
-        })
+      const apply = (host: number, current: Omit<Release, 'rollout'>): unknown =>
+        records.set(
+          host,
+          upgradeRecord({
+            name: 'a',
+            serial,
+            hosts: [],
+            current: upgradeRelease({ ...current, rollout: undefined }),
+            previous: current.origin === undefined ? records.get(host)?.current : undefined,
+            state: 'running' as const,
+            restarts: 0,
+          }),
+        )
       if (!isRollback) {
         bad = `v${serial}`
         for (const host of reached.slice(0, reach)) apply(host, { ...SETTINGS, id: bad, version: bad, serial })

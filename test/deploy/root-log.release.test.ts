@@ -7,11 +7,9 @@ import { residentRootOf } from '../../admin.ts'
 import { whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
-import { deadline } from '../support/headroom.ts'
 import { ROOT_IS_UP } from '../support/lines.ts'
 import { Machine } from '../support/machine.ts'
 import { isAlive } from '../support/process-watcher.ts'
-import { releasedBuild } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { ShopProject } from './support.ts'
 
@@ -106,13 +104,4 @@ test.runIf(canMount)('the log is in the runtime directory if the state directory
   const found = await residentRootOf('studio')
   process.kill(found.pid!)
   expect([logFile, found.logFile]).toEqual(Array(2).fill(join(machine.runtime, 'host-peer.log')))
-})
-
-test('the log of release 0.3.0 is found, and moves at the next start', { timeout: deadline(300_000) }, async () => {
-  const machine = newMachine()
-  const old = await detach(machine.with({ build: await releasedBuild('0.3.0') }))
-  await old[Symbol.asyncDispose]()
-  await using root = await detach(machine)
-  expect(existsSync(old.log)).toBe(false)
-  expect(readFileSync(root.log, 'utf8')).toMatch(/founded[^]*rejoined/)
 })

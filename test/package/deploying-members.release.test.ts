@@ -45,7 +45,6 @@ test.skipIf(whyNoNetwork() !== undefined)(
     expect(get('/observed')).toBe('pool pool')
     expect(get('/parts')).toBe('dist')
     await writeFiles(workspace, {
-      'app/node_modules/greenroom/dist/boot/compile-cache/of-a-later-run': '',
       'app/node_modules/.cache/greenroom/of-a-later-run': '',
     })
     expect(await hosts.greenroom('deploy', '.')).toContain('already runs')

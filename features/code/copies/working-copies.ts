@@ -40,11 +40,9 @@ export class WorkingCopies {
    */
   async prepare(spec: CopySpec, replaced?: CopySpec): Promise<void> {
     const folder = this.folderOf(spec)
-    if (!this.#preparing.has(folder)) {
-      const preparing = this.#prepare(spec, replaced).finally(() => this.#preparing.delete(folder))
-      this.#preparing.set(folder, preparing)
-    }
-    await this.#preparing.get(folder)
+    const prepare = async (): Promise<void> =>
+      await this.#prepare(spec, replaced).finally(() => this.#preparing.delete(folder))
+    await this.#preparing.getOrInsertComputed(folder, prepare)
   }
 
   /** Adds the files that other versions have in some folders of the project. Returns their paths, relative to its root. */

@@ -49,7 +49,7 @@ export interface Manifest {
   readonly packages?: string | undefined
   /** Set if some packages run only there. */
   readonly platform?: Platform | undefined
-  /** Links to files, such as those in `node_modules/.bin`. Hosts of 0.3.0 ignore them. */
+  /** Links to files, such as those in `node_modules/.bin`. */
   readonly fileLinks?: readonly LinkEntry[] | undefined
   /** Folders that exist although they hold no file. */
   readonly folders?: readonly string[] | undefined

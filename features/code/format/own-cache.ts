@@ -1,5 +1,4 @@
-/** Releases before 0.7.0 write into their package. */
-const OWN_CACHE = /(?:^|\/)(?:node_modules\/\.cache\/greenroom|greenroom\/dist\/boot\/compile-cache)(?:\/|$)/
+const OWN_CACHE = /(?:^|\/)node_modules\/\.cache\/greenroom(?:\/|$)/
 
 /** Whether a path is in greenroom's compile cache, which changes at each run and holds the source of unshipped files. */
 export function isOwnCache(path: string): boolean {

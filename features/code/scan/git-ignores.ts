@@ -1,7 +1,7 @@
 // Asks git what it ignores. Only git knows all of its rules: nested and global ones, and files that were added by force.
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtempDisposable } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
@@ -48,13 +48,9 @@ export class GitIgnores {
   async #ask(top: string, cwd: string, args: readonly string[]): Promise<string> {
     if (isRepository(top)) return await this.#run(top, cwd, args)
     // Generators leave a .gitignore without a repository. Git reads it on behalf of an empty one.
-    const empty = await mkdtemp(join(tmpdir(), 'greenroom-git-'))
-    try {
-      await this.#run(top, empty, ['init', '--quiet', '--bare', '--template='])
-      return await this.#run(top, cwd, [`--git-dir=${empty}`, `--work-tree=${top}`, ...args])
-    } finally {
-      await rm(empty, { recursive: true, force: true })
-    }
+    await using empty = await mkdtempDisposable(join(tmpdir(), 'greenroom-git-'))
+    await this.#run(top, empty.path, ['init', '--quiet', '--bare', '--template='])
+    return await this.#run(top, cwd, [`--git-dir=${empty.path}`, `--work-tree=${top}`, ...args])
   }
 
   #run(top: string, cwd: string, args: readonly string[]): Promise<string> {

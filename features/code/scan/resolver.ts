@@ -39,8 +39,7 @@ export class Resolver {
 
   /** The package.json in a folder. It is {@link UNREADABLE} if the file is not a JSON object. */
   packageIn(folder: string): PackageJson | undefined {
-    if (!this.#packages.has(folder)) this.#packages.set(folder, readPackage(join(folder, 'package.json')))
-    return this.#packages.get(folder)
+    return this.#packages.getOrInsertComputed(folder, () => readPackage(join(folder, 'package.json')))
   }
 
   /** The folder of a file's nearest package.json. */

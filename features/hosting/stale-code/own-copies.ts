@@ -23,9 +23,8 @@ export class OwnCopies {
 
   /** The module and the user's files that it imports. None for a module of greenroom. @throws if one cannot be read */
   async filesOf(module: ExposedModule): Promise<OwnFile[]> {
-    if (!this.#modules.has(module.url)) this.#modules.set(module.url, this.#scan(module))
     try {
-      return await this.#modules.get(module.url)!
+      return await this.#modules.getOrInsertComputed(module.url, async () => await this.#scan(module))
     } catch (error) {
       this.#modules.delete(module.url)
       throw error

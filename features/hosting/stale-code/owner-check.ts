@@ -1,5 +1,5 @@
 import { areaLog } from '../../../node/actor/log.ts'
-import { type ActorRef, describeError, NotExposed, ProtocolError, showActor } from '../../../node/errors/errors.ts'
+import { type ActorRef, describeError, ProtocolError, showActor } from '../../../node/errors/errors.ts'
 import * as v from '../../../node/input/shapes.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { withLoopTimeout } from '../../../node/scopes/loop-timer.ts'
@@ -81,9 +81,7 @@ export class OwnerCheck {
       const compared = await Promise.all(attempt.spec.modules.filter((one) => typeof one !== 'string').map(compare))
       for (const { path } of compared.flat()) if (!stale.has(path)) state.warned.delete(path)
     } catch (error) {
-      const isOld = (error as Error).cause instanceof NotExposed
-      if (!attempt.signal.aborted)
-        state.failure = isOld ? 'it runs an older release of greenroom. Upgrade it there' : describeError(error)
+      if (!attempt.signal.aborted) state.failure = describeError(error)
       return undefined
     }
     state.failure = undefined
@@ -114,8 +112,7 @@ export class OwnerCheck {
     const { registry } = this.#runtime.discovery.state
     for (const known of this.#hosts.keys())
       if (known !== id && registry.get(known) === undefined) this.#hosts.delete(known)
-    if (!this.#hosts.has(id)) this.#hosts.set(id, { warned: new Map(), pending: new Set() })
-    return this.#hosts.get(id)!
+    return this.#hosts.getOrInsertComputed(id, () => ({ warned: new Map(), pending: new Set() }))
   }
 
   #warnOfFailure(host: ActorRef, state: HostState): void {

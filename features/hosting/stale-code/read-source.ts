@@ -39,6 +39,5 @@ export async function readSource(file: string): Promise<Source> {
   const imports = knownImports.get(key) ?? (await findImports(Buffer.from(text, 'latin1').toString(), file)).imports
   if (knownImports.size > MAX_COMPARED_FILES) knownImports.clear()
   // A specifier is a slice, which would keep the file's whole text in memory.
-  if (!knownImports.has(key)) knownImports.set(key, structuredClone(imports))
-  return { digest, imports: knownImports.get(key)!, changedAt }
+  return { digest, imports: knownImports.getOrInsertComputed(key, () => structuredClone(imports)), changedAt }
 }

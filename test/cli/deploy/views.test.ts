@@ -3,7 +3,7 @@ import { judgeRows } from '../../../cli/deploy/check-deployments.ts'
 import type { Activity, DeploymentStatus, Release } from '../../../deploy/records/deployment.ts'
 import { deploymentRows } from '../../../deploy/status/deployment-rows.ts'
 import { deploymentOf, type HostDeployments } from '../../../deploy/status/merged-deployment.ts'
-import type { Plan, Rollout } from '../../../deploy/policy/plan.ts'
+import { emptyPlan, type Plan, type Rollout } from '../../../deploy/policy/plan.ts'
 import { releaseRows } from '../../../deploy/status/release-rows.ts'
 import { hostNamed } from '../../deploy/policy/hosts.ts'
 
@@ -40,7 +40,7 @@ function planOf(rollouts: Rollout[], names: string[], count?: number): Plan {
   return { name: 'shop', rollouts, hosts, rule: { ...when, keep } }
 }
 
-function answersOf(plan: Plan | undefined, byHost: ByHost): HostDeployments[] {
+function answersOf(plan: Plan, byHost: ByHost): HostDeployments[] {
   return Object.entries(byHost).map(([name, status]) => ({
     host: hostNamed(name, { tags: ['web'] }),
     deployments: [{ name: 'shop', serial: 1, hosts: [], state: 'undeployed', restarts: 0, plan, ...status }],
@@ -113,7 +113,7 @@ test.each<[string, Plan, ByHost, unknown[]]>([
       a: runs(good, { type: 'copying' }),
       b: { others: [release(good)] },
       c: { activity: { type: 'copying', problem: 'disk full' } },
-      d: { plan: undefined },
+      d: { plan: emptyPlan('shop') },
     },
     [
       KEPT,
@@ -161,14 +161,5 @@ test('releases tell how they fared, where they run, and whether a host keeps the
     { number: 3, rollbackTo: 1, kept: true, hosts: [{ name: 'a' }] },
     { number: 2, outcome: 'failed', fault: failed.fault, kept: false, hosts: [], variables: null },
     { number: 1, outcome: 'passed', kept: true, hosts: [{ name: 'b' }], variables: [] },
-  ])
-})
-
-test('a host of 0.3.0 has two untried releases', () => {
-  const [current, previous] = [rollout(2), good].map((one) => ({ ...release(one), rollout: undefined }))
-  const answers = answersOf(undefined, { a: { state: 'running', current, previous } })
-  expect(releaseRows(deploymentOf('shop', answers))).toMatchObject([
-    { number: 2, outcome: 'untried', hosts: [{ name: 'a' }] },
-    { number: 1, outcome: 'untried', kept: true },
   ])
 })

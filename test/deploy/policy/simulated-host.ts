@@ -4,7 +4,6 @@ import type { HostDeployments } from '../../../deploy/status/merged-deployment.t
 import { joinChange, rolloutChange } from '../../../deploy/policy/changes.ts'
 import {
   keptRelease,
-  type PlannedRecord,
   releaseFor,
   withCopy,
   withCurrent,
@@ -15,11 +14,11 @@ import {
 import { withMergedVariables } from '../../../deploy/policy/merge-variables.ts'
 import { missingReleases, nextStep, type Situation, type Step } from '../../../deploy/policy/next-step.ts'
 import type { Host } from '../../../deploy/policy/placement.ts'
-import { changesOf, type Plan, type Verdict } from '../../../deploy/policy/plan.ts'
+import { changesOf, emptyPlan, type Plan, type Verdict } from '../../../deploy/policy/plan.ts'
 
 export class SimulatedHost {
   readonly self: Host
-  record: StoredRecord = { name: 'shop', serial: 0, hosts: [] }
+  record: StoredRecord = { name: 'shop', serial: 0, hosts: [], plan: emptyPlan('shop') }
   isUp = true
   /** Hosts see those on their side of a partition. */
   side = 0
@@ -38,12 +37,12 @@ export class SimulatedHost {
     const state = record.current === undefined ? 'undeployed' : 'running'
     return {
       host: this.self,
-      deployments: record.plan === undefined ? [] : [{ ...record, serial, state, restarts: 0 }],
+      deployments: [{ ...record, serial, state, restarts: 0 }],
     }
   }
 
-  learn(plan: Plan | undefined): void {
-    if (plan !== undefined) this.record = withPlan(this.record, plan, this.self)
+  learn(plan: Plan): void {
+    this.record = withPlan(this.record, plan, this.self)
   }
 
   /** Returns whether a trial was open. */
@@ -55,34 +54,29 @@ export class SimulatedHost {
   }
 
   finishStart(): void {
-    if (this.starting !== undefined) this.record = withCurrent(this.#planned, this.starting, this.self)
+    if (this.starting !== undefined) this.record = withCurrent(this.record, this.starting, this.self)
     this.starting = undefined
   }
 
   /** Takes one step without its delay, which is the worst case. Returns it, unless it was impossible. */
   step(peers: readonly SimulatedHost[]): Step | undefined {
     this.finishStart()
-    const step = this.record.plan && nextStep(this.#situation(peers))
+    const step = nextStep(this.#situation(peers))
     return step !== undefined && this.#take(step, peers) ? step : undefined
   }
 
   copyReleases(peers: readonly SimulatedHost[]): void {
-    if (this.record.plan === undefined) return
     for (const { release } of missingReleases(this.#situation(peers))) this.fetch(release, peers)
   }
 
   fetch(id: string, peers: readonly SimulatedHost[]): void {
     const sent = peers.map(({ record }) => keptRelease(record, id)).find(Boolean)
-    if (sent !== undefined && this.record.plan !== undefined && keptRelease(this.record, id) === undefined)
-      this.record = withCopy(this.#planned, sent, this.self)
-  }
-
-  get #planned(): PlannedRecord {
-    return this.record as PlannedRecord
+    if (sent !== undefined && keptRelease(this.record, id) === undefined)
+      this.record = withCopy(this.record, sent, this.self)
   }
 
   #situation(peers: readonly SimulatedHost[]): Situation {
-    return { self: this.self, up: peers.map(({ self }) => self), record: this.#planned }
+    return { self: this.self, up: peers.map(({ self }) => self), record: this.record }
   }
 
   #take(step: Step, peers: readonly SimulatedHost[]): boolean {
@@ -94,15 +88,15 @@ export class SimulatedHost {
     if (step.type === 'merge') {
       this.fetch(step.rollout.release, peers)
       if (keptRelease(this.record, step.rollout.release) === undefined) return false
-      this.record = withMergedVariables(this.#planned, step.rollout, step.other, this.self)
+      this.record = withMergedVariables(this.record, step.rollout, step.other, this.self)
       return true
     }
     if (step.type === 'retire') {
       const serving = peers.filter(({ self, record }) => step.holders.includes(self) && record.current !== undefined)
       if (serving.length < step.needed) return step.meanwhile !== undefined && this.#take(step.meanwhile, peers)
     }
-    if (step.type === 'join') this.learn(joinChange(this.#planned.plan, this.self))
-    else if (step.type === 'forget') this.record = withoutReleases(this.#planned)
+    if (step.type === 'join') this.learn(joinChange(this.record.plan, this.self))
+    else if (step.type === 'forget') this.record = withoutReleases(this.record)
     else this.#stop()
     return true
   }
@@ -110,6 +104,6 @@ export class SimulatedHost {
   /** Stops the release and ends its trial, as `Trials.review` does in a real host. */
   #stop(): void {
     this.endTrial('interrupted')
-    this.record = withoutCurrent(this.#planned, this.self)
+    this.record = withoutCurrent(this.record, this.self)
   }
 }

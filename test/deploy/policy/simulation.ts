@@ -236,7 +236,7 @@ class Simulation {
     for (let round = 0; round < 20; round++) {
       // Twice around a ring brings every plan to every host.
       const ring = [...this.#hosts, ...this.#hosts]
-      for (const [index, host] of ring.entries()) host.learn(ring[index - 1]?.record.plan)
+      for (const [index, host] of ring.slice(1).entries()) host.learn(ring[index]!.record.plan)
       for (const host of this.#hosts) host.copyReleases(this.#hosts)
       // A start that ends in this round may let another host retire in the next.
       const wasStarting = this.#hosts.some(({ starting }) => starting !== undefined)

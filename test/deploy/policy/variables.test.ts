@@ -97,7 +97,7 @@ describe('a deploy that sees only a stale host', () => {
   })
 })
 
-test('a rollout keeps its stamps when a host of 0.4.0 reports its verdict without them', () => {
+test('a rollout keeps its stamps when a host has stored its verdict without them', () => {
   const plain: Rollout = { stamp: 1, serial: 1, id: 'a', release: 'a', version: 'a', by: '', at: 0, outcome: 'passed' }
   const stamped: Rollout = { ...plain, outcome: 'on trial', variableStamps: { all: 1, names: [] } }
   const expected = { ...stamped, outcome: 'passed' }

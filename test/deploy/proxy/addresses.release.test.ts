@@ -7,31 +7,30 @@ import { fromSources } from '../../package/support/builds.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { ROOT_IS_UP } from '../../support/lines.ts'
 import { startProgram } from '../../support/program.ts'
-import type { Release } from '../../support/released.ts'
 import { Site } from '../site.ts'
 
 const SHARED = '10.0.2.15'
 const UNROUTED = '10.0.3.15'
 
 test.skipIf(whyNoNetwork() !== undefined)(
-  'each host is dialled at an address that leads to it, whatever it announces first, and also if it is older',
+  'each host is dialled at an address that leads to it, whatever it announces first',
   { timeout: INSTALL_MS },
   async () => {
     using machines = startMachines(4)
-    const [own, cloud, old, named] = machines.hosts as [Host, Host, Host, Host]
+    const [own, cloud, natted, named] = machines.hosts as [Host, Host, Host, Host]
     const greenroom = async (line: string): Promise<string> => await machines.greenroom(own, ...line.split(' '))
-    const up = async (host: Host, flags: string, release?: Release): Promise<void> => {
+    const up = async (host: Host, flags: string): Promise<void> => {
       const join = host === own ? [] : ['--join', await greenroom('invite')]
       const args = ['up', '--allow-code', '--tag', 'web', ...join, ...flags.split(' ')]
       const options = { args, command: host.command, env: machines.env(host), cwd: machines.directory }
-      const root = await startProgram((await fromSources(release)).command, options)
+      const root = await startProgram((await fromSources()).command, options)
       await root.waitForLine(ROOT_IS_UP, 60_000)
     }
     for (const host of machines.hosts) machines.network.addInterface(host, 'nat0', SHARED)
     machines.network.name(own, 'cloud.example', [cloud.address])
     await up(own, `--name own --announce 203.0.113.7:4001 ${own.address}:4001`)
     await up(cloud, '--name cloud --announce cloud.example:4001')
-    await up(old, `--name old --announce ${SHARED}:4001 ${UNROUTED}:4001 ${old.address}:4001`, '0.5.0')
+    await up(natted, `--name natted --announce ${SHARED}:4001 ${UNROUTED}:4001 ${natted.address}:4001`)
     await up(named, '--name named --proxy-address named.internal')
     const source = new Site(machines.directory, 3000).write('one')
     const flags = '--on tag=web --trial 0 --port 3000 --domain shop.localhost'
@@ -41,7 +40,7 @@ test.skipIf(whyNoNetwork() !== undefined)(
     expect(Object.fromEntries(site!.upstreams.map(({ host, address }) => [host.name, address]))).toEqual({
       own: own.address,
       cloud: cloud.address,
-      old: old.address,
+      natted: natted.address,
       named: 'named.internal',
     })
   },

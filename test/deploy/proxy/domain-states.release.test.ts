@@ -1,14 +1,12 @@
-// The state of a domain among older and stricter hosts. It needs no Caddy.
+// The state of a domain on a host that requires grants. It needs no Caddy.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { RowWithDomains } from '../../../cli/deploy/with-domains.ts'
 import { joinMesh } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
-import { INSTALL_MS } from '../../support/installed.ts'
-import { releasedBuild } from '../../support/released.ts'
 import { freePort, Site } from '../site.ts'
-import { Host, hostHere, useStudio } from '../studio.ts'
+import { useStudio } from '../studio.ts'
 import { command, startCommand } from '../support.ts'
 
 const studio = useStudio()
@@ -19,15 +17,6 @@ async function deployedDomains(): Promise<RowWithDomains['domains']> {
   const { stdout } = await command(0, 'deploy', site.write('one'), ...flags)
   return (JSON.parse(stdout) as RowWithDomains[])[0]!.domains
 }
-
-test('a deploy names a machine of 0.5.0, whose proxy cannot report', { timeout: INSTALL_MS }, async () => {
-  await hostHere(studio)
-  const old = { build: await releasedBuild('0.5.0'), env: {} }
-  await using _edge = await new Host(studio, 'edge', [], old).start([])
-  expect(await deployedDomains()).toMatchObject([
-    { served: null, code: 'PROXY_TOO_OLD', problem: expect.stringContaining('edge') },
-  ])
-})
 
 test('a proxy reports to a host that requires grants', async () => {
   await studio.laptop.leave()

@@ -138,7 +138,6 @@ describe.skipIf(!hasTools('caddy'))('a domain', () => {
       await using _proxy = await startProxy()
       await deploy('old.localhost,shop.localhost')
     }
-    // Release 0.5.0 could leave such a clash too.
     writeCaddyfile(ownSite('old.localhost') + ownSite('new.localhost'))
     writeDirectives('shop.localhost', 'haeder a b')
     {

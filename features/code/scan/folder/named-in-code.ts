@@ -41,7 +41,7 @@ export async function packagesNamedIn(files: Files, snapshot: Snapshot): Promise
 /** The files in which a string begins with the project's absolute path. */
 export async function filesWithOwnPath(files: Files, root: string, snapshot: Snapshot): Promise<string[]> {
   const spellings = [JSON.stringify(root).slice(1, -1), root.replaceAll(sep, '/'), pathToFileURL(root).href]
-  const literals = [...new Set(spellings)].map((text) => text.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`))
+  const literals = [...new Set(spellings)].map((text) => RegExp.escape(text))
   const pattern = new RegExp(String.raw`['"\x60](?:${literals.join('|')})(?:[/\\]+([^/\\'"\x60]*)|['"\x60])`, 'g')
   // A path as short as /app also begins the routes of many servers.
   const isDistinct = dirname(dirname(root)) !== dirname(root)

@@ -186,7 +186,6 @@ describe('written files', () => {
 
   test("are not mentioned if they are greenroom's own cache", async () => {
     const [old, next] = [await start(), await send()]
-    write(old, 'node_modules/greenroom/dist/boot/compile-cache/actor.bin')
     write(old, 'node_modules/.cache/greenroom/actor.bin')
     expect(await rollOut(old, next)).toBe('')
     expect(fs.existsSync(at(old, ''))).toBe(false)

@@ -1,19 +1,14 @@
-import { mkdirSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
-import { BootFailed, moveOnAfter, openNursery, openPool, run, waitForActor } from '../../../../index.ts'
+import { BootFailed, moveOnAfter, openNursery, openPool, run } from '../../../../index.ts'
 import { greenroom, greenroomWith } from '../../../cli/support/greenroom.ts'
 import { openTerminal } from '../../../cli/support/terminal.ts'
 import { shows } from '../../../cli/support/watched.ts'
-import { hosted } from '../../../nursery/spawn/fixtures/released-host.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 import { failureOf } from '../../../support/failure-of.ts'
 import { fixtureScript } from '../../../support/fixture-source.ts'
-import { INSTALL_MS } from '../../../support/installed.ts'
-import { startProgram } from '../../../support/program.ts'
 import { QUIET } from '../../../support/quiet.ts'
-import { releasedBuild, releasesBefore } from '../../../support/released.ts'
 import { useRuntimeDir } from '../../../support/runtime-dir.ts'
 import { OWNER, startHost } from './support/hosts.ts'
 import { captureLog, checkOut, importShop, LIBRARY, shopFiles, write } from './support/projects.ts'
@@ -159,37 +154,3 @@ test('an owner whose own file is gone says that it cannot compare', async () => 
     expect(log).toEqual([expect.stringMatching(/host alpha .*could not be compared.*ENOENT/)])
   }, OWNER)
 })
-
-test.each(releasesBefore('0.3.0'))(
-  "a host of %s causes one warning, and 'refuse' refuses it",
-  { timeout: INSTALL_MS },
-  async (release) => {
-    const [machine, log] = [join(runtime.path, 'other'), captureLog()]
-    mkdirSync(machine, { mode: 0o700 })
-    await using host = await startProgram(
-      new URL('../../../nursery/spawn/fixtures/released-host.ts', import.meta.url),
-      {
-        fromModules: true,
-        env: {
-          RELEASED_LIBRARY: pathToFileURL(join(await releasedBuild(release), 'index.ts')).href,
-          XDG_RUNTIME_DIR: machine,
-          XDG_STATE_HOME: join(machine, 'state'),
-        },
-      },
-    )
-    const invitation = (await host.waitForLine(/^invitation /, 60_000)).split(' ')[1]!
-    const startTwo = async (): Promise<void> =>
-      await openNursery(async (nursery) => {
-        await waitForActor('old')
-        for (const name of ['one', 'two']) await nursery.startActor(name, { modules: [hosted], on: 'old' })
-        nursery.cancel()
-      })
-    await run(startTwo, { join: invitation, profile: 'lan' })
-    expect(log).toEqual([expect.stringMatching(/host old .*could not be compared.*older release/)])
-    await expect(run(startTwo, { mesh: 'mixed', profile: 'lan', staleCode: 'refuse' })).rejects.toThrow(
-      /staleCode is 'refuse'.*older release/,
-    )
-    host.kill('SIGTERM')
-    await host.waitForExit()
-  },
-)
