@@ -19,7 +19,6 @@ import { readText, setting } from '../start/project-files.ts'
 import type { ReleaseFiles } from './release-files.ts'
 import { RunCheck } from './run-check.ts'
 import { RunningRelease, whyNotShared } from './running-release.ts'
-import { isInRange } from './version-range.ts'
 
 /** A release that is to take over. */
 interface Replacement {
@@ -95,7 +94,7 @@ export class HostedDeployment {
       mustStartHealthy: needsHealth(release, old),
       checksRuns: runCheck !== undefined,
     })
-    for (const note of checkHost(context)) this.#note(note)
+    for (const note of await checkHost(context)) this.#note(note)
     await beforeStart?.(context).catch((error: unknown) => this.#rethrowWithNotes(error))
     const check = runCheck && new RunCheck(context, runCheck.hosts)
     if (old !== undefined) await caller.run(async () => await check?.beforeStart(old.release, stopsFirst))
@@ -252,15 +251,18 @@ function adviseStopFirst(error: unknown, { start, settings }: Release): unknown 
 }
 
 /** Notes on what this host lacks for a release. As under `npm start`, the release runs anyway. */
-function checkHost(context: ReleaseContext): string[] {
+async function checkHost(context: ReleaseContext): Promise<string[]> {
   const dropped = context.release.start && noteDroppedVariables(context.variables)
-  return [noteWrongNode(context), dropped].filter((note) => note !== undefined)
+  return [await noteWrongNode(context), dropped].filter((note) => note !== undefined)
 }
 
-function noteWrongNode(context: ReleaseContext): string | undefined {
+async function noteWrongNode(context: ReleaseContext): Promise<string | undefined> {
   const json = parseObject(readText(join(projectFolder(context), 'package.json'))) ?? {}
   const range = setting(fieldOf(json, 'engines'), 'node')
-  if (range === undefined || isInRange(process.versions.node, range)) return undefined
+  if (range === undefined) return undefined
+  const { default: satisfies } = await import('semver/functions/satisfies.js')
+  // As npm does, so that a nightly build of Node counts.
+  if (satisfies(process.versions.node, range, { includePrerelease: true })) return undefined
   const cure = 'run greenroom with such a Node there, or change "engines" in package.json'
   return `${context.name} asks for Node ${range}, and this host runs it with ${process.versions.node}: ${cure}`
 }

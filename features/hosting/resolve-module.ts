@@ -3,15 +3,12 @@ import { createRequire } from 'node:module'
 import { basename, dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { splitList } from '../../node/input/unquote.ts'
 import { shortageOf } from '../../node/system/shortage.ts'
 import { packageAround } from '../../rpc/functions/package-path.ts'
 import { checkModuleName } from '../../nursery/placement/module-name.ts'
+import { pnpmPatternsOf } from '../code/pnpm-workspace.ts'
 import { parseShippedName } from '../code/shipped.ts'
 import { treeFolder } from '../code/cache/layout.ts'
-
-/** The value of `packages` in pnpm-workspace.yaml: a list in brackets, or the lines below it. */
-const PNPM_PACKAGES = /^packages:(?:\s*\[([^\]]*)\]|((?:[ \t]*\n|[ \t-].*\n)*))/m
 
 /**
  * Resolves a module name from a spawn order to a file URL. `./path` is relative to `directory`. Other names are tried
@@ -92,11 +89,9 @@ function workspaceFolder(root: string, name: string): string | undefined {
 function patternsOf(root: string): string[] {
   const { workspaces } = readManifest(join(root, 'package.json'))
   const declared: unknown = Array.isArray(workspaces) ? workspaces : workspaces?.packages
-  const yaml = readText(join(root, 'pnpm-workspace.yaml')).replaceAll(/(?:^|[ \t])#.*|\r/gm, '')
-  const [, inBrackets, lines = ''] = PNPM_PACKAGES.exec(`${yaml}\n`) ?? []
   return [
     ...(Array.isArray(declared) ? declared.filter((pattern) => typeof pattern === 'string') : []),
-    ...splitList(`\n${inBrackets ?? lines.replaceAll(/^\s*-/gm, '\n')},`),
+    ...pnpmPatternsOf(root),
   ]
 }
 

@@ -10,6 +10,8 @@ export const LEFT_TO_NODE: ReadonlySet<string> = new Set([
   'ws',
   'js-tokens',
   'croner',
+  'picomatch',
+  'semver/functions/satisfies.js',
 ])
 
 /** An export's name, or `*` for the namespace, and the name that the importer gives it. */

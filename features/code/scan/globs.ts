@@ -1,35 +1,39 @@
-// Matches paths against globs. Node's `matchesGlob` compiles its pattern at each call, and warns on Node 22.18.
+// Matches paths against globs. Node's `matchesGlob` compiles its pattern at each call.
 import { relative, sep } from 'node:path'
+import picomatch from 'picomatch'
 
-const GLOB_PART = /\*\*\/|\*\*|\{[^{}]*\}|\[[!^]?[\w.-]+\]|./gs
-const WILDCARDS: Readonly<Record<string, string>> = { '**/': '(?:.*/)?', '**': '.*', '*': '[^/]*', '?': '[^/]' }
+const OPTIONS = { dot: true, posix: true, nonegate: true, windows: false }
+
+interface Rule {
+  readonly isExclusion: boolean
+  /** The path itself or the topmost folder above it, if the glob matches one of them. */
+  readonly namedPart: (path: string) => string | undefined
+}
 
 /** A list of globs, of which those that begin with `!` exclude. The last one that matches a path decides. */
 export class Globs {
-  readonly #lastFirst: readonly { readonly isExclusion: boolean; readonly expression: RegExp }[]
+  readonly #lastFirst: readonly Rule[]
 
   constructor(patterns: readonly string[]) {
-    this.#lastFirst = patterns.toReversed().map((pattern) => {
-      const glob = pattern.replace(/^!?(\.\/)*/, '').replace(/\/(\*\*(\/\*)?)?$/, '')
-      // A name such as `[id].ts` also stands for itself, and a folder for its content.
-      const source = `(?:${escape(glob)}|${sourceOf(glob)})(?=/|$)`
-      const expression = new RegExp(`^${boundsOf(glob)}${source}`, 's')
-      return { isExclusion: pattern.startsWith('!'), expression }
-    })
+    this.#lastFirst = patterns.toReversed().flatMap((pattern) => ruleOf(pattern) ?? [])
   }
 
   includes(path: string): boolean {
-    return this.#lastFirst.find(({ expression }) => expression.test(path))?.isExclusion === false
+    return this.#ruleFor(path)?.isExclusion === false
   }
 
   /** If a path is excluded: that path, or the folder above it that the pattern names. */
   excludedPart(path: string): string | undefined {
-    const rule = this.#lastFirst.find(({ expression }) => expression.test(path))
-    return rule?.isExclusion === true ? rule.expression.exec(path)![0] : undefined
+    const rule = this.#ruleFor(path)
+    return rule?.isExclusion === true ? rule.namedPart(path) : undefined
   }
 
   excludes(path: string): boolean {
-    return this.excludedPart(path) !== undefined
+    return this.#ruleFor(path)?.isExclusion === true
+  }
+
+  #ruleFor(path: string): Rule | undefined {
+    return this.#lastFirst.find(({ namedPart }) => namedPart(path) !== undefined)
   }
 }
 
@@ -38,23 +42,32 @@ export function relativePath(folder: string, path: string): string {
   return relative(folder, path).replaceAll(sep, '/')
 }
 
+/** Returns undefined for a pattern that names nothing. */
+function ruleOf(pattern: string): Rule | undefined {
+  // A folder stands for its content, so `data/**` is `data`.
+  const glob = pattern.replace(/^!?(\.\/)*/, '').replace(/\/(\*\*(\/\*)?)?$/, '')
+  if (glob === '') return undefined
+  // `**.log` means `**/*.log`, so that an exclusion also holds in sub-folders.
+  const matches = matcherOf(glob.replaceAll(/(?<=^|\/)\*\*(?=[^/*])/g, '**/*'))
+  const namedPart = (path: string): string | undefined =>
+    mayReach(glob, path) ? partsOf(path).find(matches) : undefined
+  return { isExclusion: pattern.startsWith('!'), namedPart }
+}
+
+/** Routes have names such as `(admin)`, `[id]` and `+page.ts`. So each stands for itself, and `[id]` also for a class. */
+function matcherOf(glob: string): (path: string) => boolean {
+  const escaped = glob.replaceAll(/[()|+"]/g, String.raw`\$&`)
+  const matches = picomatch([escaped, escaped.replaceAll(/[[\]]/g, String.raw`\$&`)], OPTIONS)
+  return (path) => path === glob || matches(path)
+}
+
 /** Wildcards lead neither out of the folder nor into `node_modules`: a pattern must say so. */
-function boundsOf(glob: string): string {
-  const notAbove = glob.startsWith('../') ? '' : String.raw`(?!\.\./)`
-  return glob.includes('node_modules') ? notAbove : `${notAbove}(?!(?:.*/)?node_modules/)`
+function mayReach(glob: string, path: string): boolean {
+  if (path.startsWith('../') && !glob.startsWith('../')) return false
+  return glob.includes('node_modules') || !/(?:^|\/)node_modules\//.test(path)
 }
 
-function sourceOf(glob: string): string {
-  return glob.replaceAll(GLOB_PART, (part) => {
-    if (Object.hasOwn(WILDCARDS, part)) return WILDCARDS[part]!
-    if (part.length === 1) return escape(part)
-    if (part.startsWith('{')) return `(?:${part.slice(1, -1).split(',').map(sourceOf).join('|')})`
-    // `[user-id]` is a route's name, and no valid class.
-    const isClass = [...part.matchAll(/(?=([\w.-])-([\w.-]))/g)].every(([, from, to]) => from! <= to!)
-    return isClass ? part.replace('!', '^') : escape(part)
-  })
-}
-
-function escape(text: string): string {
-  return text.replaceAll(/[\\^$.*+?()[\]{}|]/g, String.raw`\$&`)
+/** For `a/b/c`, these are `a`, `a/b` and `a/b/c`. */
+function partsOf(path: string): string[] {
+  return Array.from(path.matchAll(/\/|$/g), ({ index }) => path.slice(0, index))
 }

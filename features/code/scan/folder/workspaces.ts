@@ -1,8 +1,7 @@
-import { readFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
-import { decodeLoosely } from '../../../../node/input/decode-text.ts'
+import { basename, dirname } from 'node:path'
+import { pnpmPatternsOf } from '../../pnpm-workspace.ts'
 import { Globs, relativePath } from '../globs.ts'
-import { ancestorsOf, fieldOf, isFile, stringsIn, type PackageJson } from '../resolver.ts'
+import { ancestorsOf, fieldOf, stringsIn, type PackageJson } from '../resolver.ts'
 
 /** If a folder is the root of a workspace: the folders of its members, among these files. */
 export function workspacesOf(root: string, json: PackageJson, files: Iterable<string>): string[] {
@@ -14,14 +13,4 @@ export function workspacesOf(root: string, json: PackageJson, files: Iterable<st
     .filter((folder) => folder !== root && patterns.includes(relativePath(root, folder)))
   // A package.json within a member is a fixture or a template.
   return matching.filter((folder) => !ancestorsOf(dirname(folder)).some((above) => matching.includes(above)))
-}
-
-/** The list `packages` of pnpm-workspace.yaml, on several lines or in brackets. */
-function pnpmPatternsOf(root: string): string[] {
-  const file = join(root, 'pnpm-workspace.yaml')
-  if (!isFile(file)) return []
-  const text = decodeLoosely(readFileSync(file)).replaceAll(/#.*/g, '')
-  const section = text.split(/^(?=\w)/m).find((each) => each.startsWith('packages:')) ?? ''
-  const words = section.slice('packages:'.length).match(/'[^']*'|"[^"]*"|[^\s,[\]]+/g) ?? []
-  return words.filter((word) => word !== '-').map((word) => word.replaceAll(/['"]/g, ''))
 }
