@@ -1,10 +1,12 @@
 // Node loads this file before a deployed program. It lets the program's servers share their sockets with other
 // instances and versions; docs/internals/design.md explains how. This folder imports nothing else of the library, to
-// keep the process small.
+// keep the process small. `process/preload-link.ts` must list each of its files.
 import { channel } from 'node:diagnostics_channel'
 import { Server } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
+import { collectGarbage } from './collect-garbage.ts'
 import { Connections } from './connections.ts'
+import { serveKeptAssets } from './kept-assets.ts'
 import {
   type Address,
   type DrainMessage,
@@ -102,9 +104,9 @@ class Preload {
       case 'preload:ping':
         return this.#tell({ type: 'preload:pong' })
       case 'preload:assets':
-        return (await import('./kept-assets.ts')).serveKeptAssets(message.assets)
+        return serveKeptAssets(message.assets)
       case 'preload:collect':
-        await (await import('./collect-garbage.ts')).collectGarbage()
+        await collectGarbage()
         return this.#tell({ type: 'preload:collected' })
       case 'preload:drain':
         return await this.#drain(message)

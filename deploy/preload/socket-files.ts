@@ -7,13 +7,15 @@ import { basename, dirname, join } from 'node:path'
 /** The longest path that every system can bind. */
 const MAX_BOUND_PATH_BYTES = 103
 
-/** A new name in the folder of `path`. Undefined if no socket can be bound there. */
+/** A new name in the folder of `path`. Undefined if this process cannot make and rename a socket's file there. */
 export function nameBeside(path: string): string | undefined {
   const name = join(dirname(path), `.${randomBytes(4).toString('hex')}`)
   try {
     accessSync(dirname(path), constants.W_OK)
+    // `access` does not ask `--permission` about writing. This does, and finds nothing to remove.
+    rmSync(name, { force: true })
   } catch {
-    // Node reports that when the program listens.
+    // The program then listens as usual, and gets Node's own error, if any.
     return undefined
   }
   return Buffer.byteLength(name) <= MAX_BOUND_PATH_BYTES ? name : undefined

@@ -30,7 +30,7 @@ const MAX_REQUEST_NAME_LENGTH = 100
 /** The root's side of the preload in one process. It does nothing for a process that has not loaded the preload. */
 export class PreloadLink {
   /** What `NODE_OPTIONS` must hold. */
-  readonly nodeOption = `--require ${JSON.stringify(preloadFile())}`
+  readonly nodeOption = preloadOption()
   /** The process's open servers, by key. */
   readonly listeners = new Map<string, Listener>()
   isAttached = false
@@ -211,8 +211,26 @@ function showRequests({ count, names }: CutRequests): string {
 /** Looked up once, because an upgrade may remove it, and the start must get as far as noticing that. */
 const OWN_FOLDER = packageAround(import.meta.dirname)!.folder
 
-/** The module itself, because its copy in the boot bundle would load the library. */
-function preloadFile(): string {
-  const source = join(OWN_FOLDER, 'deploy/preload/preload.ts')
-  return existsSync(source) ? source : join(OWN_FOLDER, 'dist/deploy/preload/preload.js')
+/** The files of `preload/`. The last one imports the others, and installs them. */
+const PRELOAD_MODULES = [
+  'collect-garbage',
+  'connections',
+  'http2-sessions',
+  'kept-assets',
+  'messages',
+  'own-address',
+  'shared-server',
+  'socket-files',
+  'preload',
+]
+
+/**
+ * Names every module of the preload. Under `--permission`, Node lets a program read the files of `--require`, but not
+ * what those import. `--allow-fs-read` would be an error without `--permission`.
+ */
+function preloadOption(): string {
+  // The modules themselves, because their copies in the boot bundle would load the library.
+  const isCheckout = existsSync(join(OWN_FOLDER, 'deploy/preload/preload.ts'))
+  const fileOf = (name: string): string => (isCheckout ? `deploy/preload/${name}.ts` : `dist/deploy/preload/${name}.js`)
+  return PRELOAD_MODULES.map((name) => `--require ${JSON.stringify(join(OWN_FOLDER, fileOf(name)))}`).join(' ')
 }

@@ -76,7 +76,7 @@ export class StoredFiles {
     }
     try {
       writeAll(fd, bytes)
-      this.#seal(entry, fd)
+      this.#seal(entry, fd, stored)
     } finally {
       fs.closeSync(fd)
     }
@@ -98,7 +98,7 @@ export class StoredFiles {
     if (file.left > 0) return
     checkHash(entry, file.hash.digest('hex'))
     if (fd === undefined || !this.#vacate(entry)) return
-    this.#seal(entry, fd)
+    this.#seal(entry, fd, path)
     fs.renameSync(path, this.#folder + keyOf(entry))
     this.bytes += onDisk(entry.size)
   }
@@ -146,8 +146,9 @@ export class StoredFiles {
     return true
   }
 
-  #seal(entry: FileEntry, fd: number): void {
-    fs.futimesSync(fd, mtimeOf(entry), mtimeOf(entry))
+  #seal(entry: FileEntry, fd: number, path: string): void {
+    // `--permission` disables `futimes`.
+    fs.utimesSync(path, mtimeOf(entry), mtimeOf(entry))
     this.#trust(fs.fstatSync(fd).ino)
   }
 
