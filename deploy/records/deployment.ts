@@ -86,7 +86,7 @@ export interface Release {
   readonly rollout: Rollout
   /** Who deployed it. */
   readonly by: string
-  /** Milliseconds since the epoch, on the host's clock. Only for display. */
+  /** Milliseconds since the epoch, on the host's clock. */
   readonly at: number
 }
 

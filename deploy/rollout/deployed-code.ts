@@ -5,6 +5,7 @@ import type { Platform } from '../../features/code/format/manifest.ts'
 import { Project, type ProjectVersion } from '../../features/code/scan/project.ts'
 import { ownVersions } from '../../features/code/user-paths.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
+import { isBelowFloor, releaseTooOld } from '../../node/system/release-floor.ts'
 import type { Release, Settings, Start } from '../records/deployment.ts'
 import { isInnerPath, MAX_LEFT_OUT } from '../records/shapes.ts'
 import type { Source } from './source.ts'
@@ -47,6 +48,7 @@ export class DeployedCode {
       assets,
     }
     const version = await this.#project.folderVersion(root, start, platform)
+    requireSupported(version)
     for (const note of checkAssets(assets, root, this.#plan, version)) this.#warn(note)
     return version
   }
@@ -86,6 +88,12 @@ export class DeployedCode {
   async close(): Promise<void> {
     await this.#project.close()
   }
+}
+
+/** Hosts check this too, but only after the upload, and those of the last release do not. @throws GreenroomError */
+function requireSupported({ folder, packages }: ProjectVersion): void {
+  const tooOld = packages.find(({ name, version }) => name === 'greenroom' && isBelowFloor(version))
+  if (tooOld !== undefined) throw releaseTooOld(resolve(folder, tooOld.path), tooOld.version)
 }
 
 /**

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import type { CodeStore } from '../../features/code/cache/code-store.ts'
 import { type CopySpec, isWithin } from '../../features/code/copies/copy-spec.ts'
+import { shortVersion } from '../../features/code/format/manifest.ts'
 import type { KeptAsset } from '../preload/messages.ts'
 import { projectFolder } from '../process/instance-environment.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
@@ -39,15 +40,17 @@ export class ReleaseFiles {
     return { version, store: folder, project, sentWith, copy: copies.folderOf(this.#copyOf(release)) }
   }
 
-  /** Makes sure that a release's code is intact and on the disk, while the old release still serves. */
+  /** Makes sure that a release's code can run and is on the disk, while the old release still serves. */
   async prepareTakeover(release: Release, replaced: Release | undefined): Promise<void> {
     await this.#store.check(release.version)
+    this.#requireSupported(release)
     await this.#store.flush(release.version)
     await this.#store.copies.prepare(this.#copyOf(release), replaced && this.#copyOf(replaced))
   }
 
   /** Makes sure that the working copy is there. */
   async prepare(release: Release): Promise<void> {
+    this.#requireSupported(release)
     await this.#store.copies.prepare(this.#copyOf(release))
   }
 
@@ -100,6 +103,10 @@ export class ReleaseFiles {
     const users = [...this.#users.keys()]
     for (const user of users) user.cancel(why)
     await Promise.all(users.map(async ({ ended }) => await ended))
+  }
+
+  #requireSupported({ version }: Release): void {
+    this.#store.requireSupported(version, `version ${shortVersion(version)} of ${this.#name}`)
   }
 
   #copyOf(release: Release): CopySpec {

@@ -57,7 +57,12 @@ export class Host implements AsyncDisposable {
   readonly #name: string
   readonly #flags: readonly string[]
 
-  constructor({ laptop, folder }: Studio, name: string, flags: readonly string[], options: ProgramOptions = {}) {
+  constructor(
+    { laptop, folder }: Studio,
+    name: string,
+    flags: readonly string[],
+    options: ProgramOptions & { build?: string } = {},
+  ) {
     const seed = laptop.actor.addresses.find((address) => address.startsWith('/ip4/'))
     this.machine = new Machine(join(folder, name), { ...options, env: { GREENROOM_JOIN: seed, ...options.env } })
     this.kept = join(this.machine.state, 'studio.kept')

@@ -11,10 +11,12 @@ import {
   syncDirectory,
 } from '../../../node/files/private-files.ts'
 import { lockForProcess, type ProcessLock } from '../../../node/files/process-lock.ts'
+import { isBelowFloor, releaseTooOld } from '../../../node/system/release-floor.ts'
 import { packageAround } from '../../../rpc/functions/package-path.ts'
 import { prepareChildEntry } from '../../../nursery/process/child-entry.ts'
 import type { CodeOffer } from '../builtins.ts'
 import { WorkingCopies } from '../copies/working-copies.ts'
+import { broughtGreenrooms } from './brought-greenroom.ts'
 import { DiskThread } from './disk-thread.ts'
 import type { Needed, Shortage, StoredTree } from './disk.ts'
 import { missingVersion } from './stored-version.ts'
@@ -68,6 +70,7 @@ export class CodeStore {
   readonly #trees = new Map<string, StoredTree>()
   /** A tree that is built again gets a new entry in `#trees`, and so is flushed again. */
   readonly #flushed = new WeakSet<StoredTree>()
+  readonly #greenrooms = new WeakMap<StoredTree, readonly string[]>()
   readonly #holds = new Set<readonly string[]>()
   readonly #weakHolds = new Set<readonly string[]>()
   /** The ends of the uploads that have a reservation. */
@@ -122,6 +125,20 @@ export class CodeStore {
       const why = await this.#disk.run('check', id)
       if (why !== undefined) throw missingVersion(this.folder, version, why)
     }
+  }
+
+  /**
+   * Call it before a deployment runs. Only a folder can bring its own greenroom: `readManifest` refuses that in other code.
+   *
+   * @param who names the program in the error
+   * @throws GreenroomError `RELEASE_TOO_OLD`, `CODE_MISSING`
+   */
+  requireSupported(version: string, who: string): void {
+    const brought = this.#treesOf(version).flatMap((id) =>
+      this.#greenrooms.getOrInsertComputed(this.#trees.get(id)!, () => broughtGreenrooms(this.folder, id)),
+    )
+    const tooOld = brought.find(isBelowFloor)
+    if (tooOld !== undefined) throw releaseTooOld(who, tooOld)
   }
 
   /**
