@@ -12,6 +12,7 @@ export const LEFT_TO_NODE: ReadonlySet<string> = new Set([
   'croner',
   'picomatch',
   'semver/functions/satisfies.js',
+  'yaml',
 ])
 
 /** An export's name, or `*` for the namespace, and the name that the importer gives it. */
