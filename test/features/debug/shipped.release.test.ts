@@ -17,6 +17,7 @@ import { GREENROOM, Session } from './support/session.ts'
 
 const MESH = 'studio'
 const LIBRARY = fileURLToPath(new URL('../../../index.ts', import.meta.url))
+const OBSERVE = fileURLToPath(new URL('../../../observe.ts', import.meta.url))
 const FILES = {
   'package.json': '{ "name": "shop", "type": "module" }',
   'node_modules/rates/package.json': '{ "name": "rates", "version": "1.0.0" }',
@@ -38,7 +39,7 @@ describe.skipIf(process.platform !== 'linux')('debugging shipped code', { timeou
       files.set(path, fixtureSource(new URL(`fixtures/shipped/${path}`, import.meta.url), relative(project, LIBRARY)))
     for (const [path, text] of files) {
       mkdirSync(dirname(join(project, path)), { recursive: true })
-      writeFileSync(join(project, path), text)
+      writeFileSync(join(project, path), text.replace('greenroom/observe', relative(project, OBSERVE)))
     }
   })
 
