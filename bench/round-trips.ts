@@ -1,4 +1,5 @@
-// Prints the round trips of a join, a first call and a stream, beside those of release 0.7.0: node bench/round-trips.ts
+// Prints the round trips of a join, a first call and a stream, beside those of the last release: node bench/round-trips.ts
+import { LAST_RELEASE } from '../test/support/last-release.ts'
 import { countRoundTrips, type RoundTrips } from '../test/support/round-trips.ts'
 
 const ROWS: readonly (readonly [keyof RoundTrips, string])[] = [
@@ -8,7 +9,7 @@ const ROWS: readonly (readonly [keyof RoundTrips, string])[] = [
   ['joinDials', 'dials of that join'],
 ]
 
-const released = await countRoundTrips('0.7.0')
+const released = await countRoundTrips(LAST_RELEASE.version)
 const ours = await countRoundTrips()
-console.log(`${''.padEnd(40)}${'0.7.0'.padEnd(8)}this build`)
+console.log(`${''.padEnd(40)}${LAST_RELEASE.version.padEnd(8)}this build`)
 for (const [key, label] of ROWS) console.log(`${label.padEnd(40)}${String(released[key]).padEnd(8)}${ours[key]}`)

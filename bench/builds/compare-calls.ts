@@ -1,4 +1,4 @@
-// Prints this build's speed over that of release 0.7.0, for calls, items and nurseries: node bench/builds/compare-calls.ts [LOAD…]
+// Prints this build's speed over that of the last release, for calls, items and nurseries: node bench/builds/compare-calls.ts [LOAD…]
 import { printComparison } from '../timing/compare-builds.ts'
 import type { CallLoad } from './call-loads.ts'
 
@@ -14,4 +14,4 @@ const LOADS: readonly CallLoad[] = [
 ]
 
 const chosen = process.argv.length > 2 ? process.argv.slice(2) : LOADS
-await printComparison('0.7.0', new URL('call-loads.ts', import.meta.url), chosen)
+await printComparison(new URL('call-loads.ts', import.meta.url), chosen)

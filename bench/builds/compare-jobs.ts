@@ -1,4 +1,4 @@
-// Prints this build's rate of jobs on PostgreSQL over that of 0.6.0: node bench/builds/compare-jobs.ts
+// Prints this build's rate of jobs on PostgreSQL over that of the last release: node bench/builds/compare-jobs.ts
 import { startDatabase } from '../entity/database.ts'
 import { compareBuilds } from '../timing/compare-builds.ts'
 import type { JobLoad } from './job-loads.ts'
@@ -7,5 +7,5 @@ const LOADS: readonly JobLoad[] = ['together', 'backlog']
 
 await using postgres = await startDatabase()
 const newStore = async (): Promise<string[]> => [await postgres.newDatabase()]
-const ratios = await compareBuilds('0.6.0', new URL('job-loads.ts', import.meta.url), LOADS, newStore)
+const ratios = await compareBuilds(new URL('job-loads.ts', import.meta.url), LOADS, newStore)
 for (const [load, ratio] of Object.entries(ratios)) console.log(`${load.padEnd(12)}${ratio.toFixed(3)}`)

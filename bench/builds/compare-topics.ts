@@ -1,4 +1,4 @@
-// Prints this build's speed over that of release 0.7.0, for a topic's bursts: node bench/builds/compare-topics.ts [LOAD…]
+// Prints this build's speed over that of the last release, for a topic's bursts: node bench/builds/compare-topics.ts [LOAD…]
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,7 +11,7 @@ const chosen = process.argv.length > 2 ? process.argv.slice(2) : LOADS
 const folder = mkdtempSync(join(tmpdir(), 'greenroom-bench-'))
 const newFolder = async (): Promise<string[]> => [mkdtempSync(join(folder, 'mesh-'))]
 try {
-  await printComparison('0.7.0', new URL('topic-loads.ts', import.meta.url), chosen, newFolder)
+  await printComparison(new URL('topic-loads.ts', import.meta.url), chosen, newFolder)
 } finally {
   // The last subscribers may still be leaving.
   rmSync(folder, { recursive: true, maxRetries: 5 })

@@ -1,4 +1,4 @@
-// One build's side of `compare-sqlite.ts`. It uses only public names of 0.4.0, which has no workflows.
+// One build's side of `compare-sqlite.ts`.
 import { on } from 'node:events'
 import { currentSignal, entity, type Nursery, openNursery, run, type Self } from '../../index.ts'
 

@@ -1,4 +1,4 @@
-// Times a load of jobs for each message of its parent. It uses only public names of 0.6.0, so that release runs it too.
+// Times a load of jobs for each message of its parent. The last release runs it too.
 import { on } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
 import { run, workflow } from '../../index.ts'

@@ -1,4 +1,4 @@
-// Times a small load for each message of its parent. It uses only public names of 0.5.0, so that release runs it too.
+// Times a small load for each message of its parent. The last release runs it too.
 import { on } from 'node:events'
 import { entity, type Flow, run, type Self, type Workflow, workflow } from '../../index.ts'
 

@@ -46,7 +46,7 @@ export const ENTITY_MEASURES: readonly Measure[] = [
     ['times', '    over the same as children', '×', atLeast(3)],
   ]),
   measureWorkflows('release', [
-    ['turn', 'speed over 0.5.0: steps in turn', '×', atLeast(0.95)],
+    ['turn', 'speed over the last release: steps in turn', '×', atLeast(0.95)],
     ['replay', '  a replay', '×', atLeast(0.95)],
     ['many', '  32 runs at once', '×', atLeast(0.95)],
     ['children', '  children', '×', atLeast(0.95)],

@@ -134,7 +134,7 @@ try {
         const { what, windowMs } = command
         if (what === 'turn' || what === 'many') return await compareSteps(what === 'turn' ? 1 : AT_ONCE, windowMs)
         if (what === 'release')
-          return await compareBuilds('0.5.0', BUILD_PROGRAM, BUILD_LOADS, async () => [await postgres.newDatabase()])
+          return await compareBuilds(BUILD_PROGRAM, BUILD_LOADS, async () => [await postgres.newDatabase()])
         return await { children: compareChildren, long: compareAges, groups: compareGroups }[what]()
       },
       new Promise(() => {}),

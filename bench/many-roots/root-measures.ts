@@ -7,7 +7,7 @@ const NONE = { atMost: 0 }
 export const ROOT_MEASURES: readonly Measure[] = [
   measure('idle', [
     row('idleCpu', 'CPU of an idle root among 24', '%'),
-    row('idleOver', '  over 0.6.0', '×', { atMost: 0.7 }),
+    row('idleOver', '  over the last release', '×', { atMost: 1.05 }),
   ]),
   measure('pairs', [
     row('share', 'connected pairs of 48 roots, one publisher', '×', { atMost: 0.5 }),

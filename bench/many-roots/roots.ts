@@ -5,6 +5,7 @@ import { profiles } from '../../discovery/records/profile.ts'
 import { Load } from '../../test/hosts/support/many-roots-load.ts'
 import { ManyRoots, type Root } from '../../test/hosts/support/many-roots.ts'
 import { asPackage } from '../../test/package/support/builds.ts'
+import { LAST_RELEASE } from '../../test/support/last-release.ts'
 import { type Command, type Reading, serve } from '../driver.ts'
 
 const isBrief = process.env['GREENROOM_BENCH_BRIEF'] === '1'
@@ -41,7 +42,7 @@ async function measure(command: Command): Promise<Reading> {
 /** Both meshes run at once, so that a slow machine slows both. */
 async function idleRoots(): Promise<Reading> {
   await using ours = await ManyRoots.open(IDLE, (await asPackage()).folder)
-  await using released = await ManyRoots.open(IDLE, (await asPackage('0.6.0')).folder)
+  await using released = await ManyRoots.open(IDLE, (await asPackage(LAST_RELEASE.version)).folder)
   await Promise.all([ours, released].map(async (mesh) => await mesh.start(1, { atOnce: AT_ONCE })))
   await delay(REST_MS)
   const [idleCpu, releasedCpu] = await Promise.all([cpuOfEach(ours, IDLE_MS), cpuOfEach(released, IDLE_MS)])

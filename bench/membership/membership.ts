@@ -1,19 +1,20 @@
-// Prints what joins and deaths cost a mesh, beside release 0.7.0 and Serf. bench/README.md has the options.
+// Prints what joins and deaths cost a mesh, beside the last release and Serf. bench/README.md has the options.
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Cost, costOf, type EventCost, startCounting } from '../../test/hosts/support/counted/cost.ts'
 import { slowPublisher } from '../../test/hosts/support/counted/events.ts'
 import { CountedMesh } from '../../test/hosts/support/counted/mesh.ts'
 import { openRoots } from '../../test/hosts/support/counted/roots.ts'
 import { whyNoNetwork } from '../../test/hosts/support/network.ts'
+import { LAST_RELEASE, type Release } from '../../test/support/last-release.ts'
 import { describeMachine } from '../runner/table.ts'
 import { readOptions } from './options.ts'
 import { startSerf, whyNoSerf } from './serf.ts'
 import { dials, gossip, handshakes, JOINS, type Step, STEPS } from './steps.ts'
-import { type Column, printHead, printRows, type Row } from './table.ts'
+import { type Column, NO_WORSE, printHead, printRows, type Row } from './table.ts'
 
 const SLOW_PUBLISHER_ROOTS = 16
 const REST_ROWS: readonly Row[] = [
-  { name: 'CPU of a member (%)', read: (cost) => cost.cpuMs / cost.memberSeconds / 10, target: { ratio: 0.9 } },
+  { name: 'CPU of a member (%)', read: (cost) => cost.cpuMs / cost.memberSeconds / 10, target: NO_WORSE },
   { name: 'sent by a member (bytes/s)', read: (cost) => cost.bytes / cost.memberSeconds },
 ]
 const WRONG_DEATHS: Row<string[]> = {
@@ -52,7 +53,11 @@ async function openMesh(stack: AsyncDisposableStack, column: Column): Promise<Co
   const { roots, steps, profile } = options
   const hosts = roots + JOINS * steps.filter((step) => step === STEPS.join).length
   if (column === 'serf') return stack.use(new CountedMesh(hosts, (host, seed) => startSerf(profile, host, seed)))
-  return await openRoots(stack, hosts, profile, column === 'this' ? undefined : column)
+  return await openRoots(stack, hosts, profile, releaseOf(column))
+}
+
+function releaseOf(column: Column): Release | undefined {
+  return column === 'last' ? LAST_RELEASE.version : undefined
 }
 
 async function measureStart(meshes: ReadonlyMap<Column, CountedMesh>): Promise<void> {
@@ -60,7 +65,7 @@ async function measureStart(meshes: ReadonlyMap<Column, CountedMesh>): Promise<v
   for (const mesh of meshes.values()) await mesh.add(options.roots)
   await delay(options.settleMs)
   const costs = await atOnce(counting, (readCost) => readCost())
-  printRows(`${options.roots} members start`, [dials(), handshakes({ ratio: 0.65 }), gossip()], costs)
+  printRows(`${options.roots} members start`, [dials(), handshakes(NO_WORSE), gossip()], costs)
 }
 
 async function measureStep(
@@ -85,7 +90,7 @@ async function measureSlowPublisher(): Promise<void> {
   const removed = new Map<Column, string[]>()
   for (const column of options.columns.filter((name) => name !== 'serf')) {
     await using stack = new AsyncDisposableStack()
-    const mesh = await openRoots(stack, SLOW_PUBLISHER_ROOTS, 'wan', column === 'this' ? undefined : column)
+    const mesh = await openRoots(stack, SLOW_PUBLISHER_ROOTS, 'wan', releaseOf(column))
     await mesh.add(SLOW_PUBLISHER_ROOTS)
     costs.set(column, await slowPublisher(mesh))
     removed.set(column, await mesh.wronglyRemoved())

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { type Cost, costOf, type EventCost } from '../../test/hosts/support/counted/cost.ts'
 import { crash, losePower } from '../../test/hosts/support/counted/events.ts'
 import type { CountedMesh } from '../../test/hosts/support/counted/mesh.ts'
-import type { Row, Target } from './table.ts'
+import { NO_WORSE, type Row, type Target } from './table.ts'
 
 /** Members that join, and that change a tag. The rows show the mean for one. */
 export const JOINS = 3
@@ -42,19 +42,19 @@ export const STEPS = {
   gossip: {
     title: 'one gossip message',
     play: (mesh) => costOf(mesh, () => changeTags(mesh), AFTER_MS),
-    rows: meanOf(CHANGES, [cpu({ ratio: 0.85 }), bytes({ ratio: 0.5 })]),
+    rows: meanOf(CHANGES, [cpu(NO_WORSE), bytes(NO_WORSE)]),
   },
   crash: {
     title: 'a crash',
     kills: 1,
     play: (mesh) => crash(mesh, 1),
-    rows: [known(), cpu({ ratio: 0.7 }), dials({ ratio: 0.45 }), handshakes(), gossip()],
+    rows: [known(), cpu(NO_WORSE), dials(NO_WORSE), handshakes(), gossip()],
   },
   five: {
     title: 'five crashes',
     kills: 5,
     play: (mesh) => crash(mesh, 5),
-    rows: [known(), cpu({ ratio: 0.6 }), dials({ ratio: 0.45 }), handshakes(), gossip()],
+    rows: [known(), cpu(NO_WORSE), dials(NO_WORSE), handshakes(), gossip()],
   },
   ten: {
     title: 'ten crashes',
@@ -66,7 +66,7 @@ export const STEPS = {
     title: 'a host loses power',
     kills: 1,
     play: losePower,
-    rows: [known(), cpu(), dials(), handshakes({ ratio: 1 }), gossip()],
+    rows: [known(), cpu(), dials(), handshakes(NO_WORSE), gossip()],
   },
   broadcast: { title: 'a first broadcast', play: firstBroadcast, rows: [known(), cpu(), bytes(), handshakes()] },
 } satisfies Record<string, Step>

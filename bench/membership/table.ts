@@ -1,11 +1,14 @@
-// Prints the figures of each column, this build's over those of the release, and the targets.
+// Prints the figures of each column, this build's over those of the last release, and the targets.
 import type { EventCost } from '../../test/hosts/support/counted/cost.ts'
 
-export const COLUMNS = ['this', '0.7.0', 'serf'] as const
+export const COLUMNS = ['this', 'last', 'serf'] as const
 export type Column = (typeof COLUMNS)[number]
 
-/** An upper bound for this build: on its figure, or on the ratio of that to the release's. */
+/** An upper bound for this build: on its figure, or on the ratio of that to the last release's. */
 export type Target = { readonly value: number } | { readonly ratio: number }
+
+/** A cost may not grow from one release to the next. The margin is for noise. */
+export const NO_WORSE: Target = { ratio: 1.1 }
 
 export interface Row<T = EventCost> {
   readonly name: string

@@ -6,7 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { Access, Site } from '../../test/hosts/routes/support/layout.ts'
 import { World } from '../../test/hosts/routes/support/world.ts'
-import { releasedBuild } from '../../test/support/released.ts'
+import { lastReleaseBuild } from '../../test/support/last-release.ts'
 import { summarise } from '../timing/statistics.ts'
 
 const isBrief = process.env['GREENROOM_BENCH_BRIEF'] !== undefined
@@ -68,7 +68,7 @@ async function printTimes(title: string, time: (from: string, to: string) => Pro
 
 /** Both meshes load their library from its sources, and run at the same time. */
 async function withBothBuilds(compare: (ours: World, released: World) => Promise<void>): Promise<void> {
-  using released = await startMesh('open', await releasedBuild('0.6.0'))
+  using released = await startMesh('open', await lastReleaseBuild())
   using ours = await startMesh('open', CHECKOUT)
   await compare(ours, released)
 }
@@ -82,8 +82,8 @@ async function compareIdleRoots(ours: World, released: World): Promise<void> {
     await delay(IDLE_WINDOW_MS)
     return (ofRoots(ours, cpuNs) - ourStart) / (ofRoots(released, cpuNs) - releasedStart)
   })
-  print('CPU of an idle root, over 0.6.0', cpuRatios, 3)
-  print('memory of an idle root, over 0.6.0', [ofRoots(ours, residentKb) / ofRoots(released, residentKb)], 3)
+  print('CPU of an idle root, over the last release', cpuRatios, 3)
+  print('memory of an idle root, over the last release', [ofRoots(ours, residentKb) / ofRoots(released, residentKb)], 3)
 }
 
 async function compareChildStarts(ours: World, released: World): Promise<void> {
@@ -93,7 +93,7 @@ async function compareChildStarts(ours: World, released: World): Promise<void> {
       ms.set(world, await world.ask('a', 'timeChildStart'))
     return ms.get(ours)! / ms.get(released)!
   })
-  print("a child's start, over 0.6.0", ratios, 3)
+  print("a child's start, over the last release", ratios, 3)
 }
 
 function cpuNs(pid: number): number {
@@ -114,7 +114,7 @@ async function repeat(times: number, measure: (turn: number) => Promise<number>)
 
 function print(title: string, values: readonly number[], digits: number): void {
   const { median, min, max } = summarise(values)
-  console.log(`${title.padEnd(48)}${median.toFixed(digits)} (${min.toFixed(digits)} to ${max.toFixed(digits)})`)
+  console.log(`${title.padEnd(50)}${median.toFixed(digits)} (${min.toFixed(digits)} to ${max.toFixed(digits)})`)
 }
 
 const ROWS: Readonly<Record<string, () => Promise<void>>> = {

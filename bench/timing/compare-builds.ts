@@ -1,7 +1,7 @@
-// Compares this build with a release. They take many short turns, because a shared machine's speed changes by the second.
+// Compares this build with the last release. They take many short turns, because a shared machine's speed changes by the second.
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { type Release, releasedFixture } from '../../test/support/released.ts'
+import { lastReleaseFixture } from '../../test/support/last-release.ts'
 
 const TURNS = process.env['GREENROOM_BENCH_BRIEF'] === undefined ? 61 : 1
 /** Two processes of one build can differ by more than 3% for their whole life. */
@@ -9,7 +9,7 @@ const PAIRS = 7
 
 /** Runs {@link compareBuilds} with several new pairs, and prints the median, the least and the most for each load. */
 export async function printComparison(...args: Parameters<typeof compareBuilds>): Promise<void> {
-  const [, , loads] = args
+  const [, loads] = args
   const pairs = await Array.fromAsync({ length: PAIRS }, async () => await compareBuilds(...args))
   for (const load of loads) {
     const ratios = pairs.map((pair) => pair[load]!).toSorted((a, b) => a - b)
@@ -19,18 +19,17 @@ export async function printComparison(...args: Parameters<typeof compareBuilds>)
 }
 
 /**
- * Returns for each load this build's speed over that of the release.
+ * Returns for each load this build's speed over that of the last release.
  *
  * @param program answers the name of a load with the milliseconds that it took
  * @param newArguments returns the program's arguments, once for each build
  */
 export async function compareBuilds(
-  release: Release,
   program: URL,
   loads: readonly string[],
   newArguments = async (): Promise<string[]> => [],
 ): Promise<Record<string, number>> {
-  const releasedProgram = await releasedFixture(program, release)
+  const releasedProgram = await lastReleaseFixture(program)
   const options = { execArgv: [], env: { ...process.env, NODE_OPTIONS: '' } }
   const released = fork(releasedProgram, await newArguments(), options)
   const ours = fork(program, await newArguments(), options)

@@ -7,6 +7,8 @@ import { cachedFolder, checkout, execute, npm } from './installed.ts'
 
 export const LAST_RELEASE = { version: '0.8.0', commit: 'c13ff971' } as const
 
+export type Release = typeof LAST_RELEASE.version
+
 /** Development packages that a release needs neither to run nor to build. They are most of a full install. */
 const UNUSED_TOOLS = [
   '@arethetypeswrong/cli',

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Order } from './fixtures/round-trip-end.ts'
 import { freePort } from '../deploy/site.ts'
-import { type Release, releasedFixture } from './released.ts'
+import { lastReleaseFixture, type Release } from './last-release.ts'
 
 const END = new URL('fixtures/round-trip-end.ts', import.meta.url)
 const LOOPBACK = '127.0.0.1'
@@ -40,9 +40,9 @@ interface SteppedLink extends Disposable {
   count(work: () => Promise<void>): Promise<number>
 }
 
-/** Counts for two roots of a release, or else of this build. */
+/** Counts for two roots of the last release, or else of this build. */
 export async function countRoundTrips(release?: Release): Promise<RoundTrips> {
-  const program = release === undefined ? END : await releasedFixture(END, release)
+  const program = release === undefined ? END : await lastReleaseFixture(END)
   using folder = mkdtempDisposableSync(join(tmpdir(), 'greenroom-trips-'))
   writeFileSync(join(folder.path, 'secret'), randomBytes(32), { mode: 0o600 })
   await using hub = startEnd(program, folder.path, 'hub')
