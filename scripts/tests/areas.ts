@@ -11,7 +11,7 @@ export interface Area {
 
 export const AREAS: Readonly<Record<string, Area>> = {
   entities: {
-    tests: ['/durable/', 'entit', 'package/released-work', 'package/tutorial', 'test/stored/'],
+    tests: ['/durable/', 'entit', 'package/last-release', 'package/tutorial', 'test/stored/'],
     sources: ['durable/', 'cli/durable/', 'store.ts', 'testing/store-contract/'],
     words: /\bentit(y|ies)|Entit(y|ies)|[wW]orkflow|--store\b|GREENROOM_STORE|\bstore: |('|greenroom )runs\b/,
   },
@@ -25,9 +25,9 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'package/recipes',
       'package/machines',
       'package/install-host',
-      'package/released-plan',
-      'package/released-upgrades',
+      'package/last-release',
       'package/troubleshooting',
+      'stored/hosts',
     ],
     sources: ['deploy/', 'features/code/', 'cli/deploy/'],
     words: /(?<!,)deploy|\bship|allowCode|allow-code|deferReady/,
@@ -48,7 +48,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     words:
       /openPool|startPool|\bservice\b|\btopic|mapConcurrent|runProcess|(?<!\.)\b(batch|merge|share)\(|('|greenroom )(publish|subscribe|nng)\b/,
   },
-  calls: { tests: ['test/rpc/', 'test/node/', 'package/mixed-'] },
+  calls: { tests: ['test/rpc/', 'test/node/'] },
   nursery: { tests: ['test/nursery/', 'test/startup/', 'hosts/placement'] },
   discovery: { tests: ['test/discovery/', 'test/simulator/', 'features/joining/', 'package/many-programs'] },
   hosts: { tests: ['test/hosts/', 'node/network/', 'package/transports'] },

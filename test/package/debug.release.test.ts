@@ -4,7 +4,7 @@ import { build } from 'rolldown'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Session } from '../features/debug/support/session.ts'
 import { fixtureSource } from '../support/fixture-source.ts'
-import { INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
+import { INSTALL_MS, newProject } from '../support/installed.ts'
 
 const SOURCE = fixtureSource(new URL('fixtures/debugged-shop.ts', import.meta.url))
 
@@ -15,12 +15,9 @@ beforeAll(async () => {
 }, INSTALL_MS)
 afterAll(async () => await rm(project, { recursive: true, force: true }))
 
-test.each([
-  ['22.18.0', true],
-  [process.versions.node, 'inline'],
-] as const)(
-  'the installed debugger shows the source of compiled code on Node %s (source map: %s)',
-  async (version, sourcemap) => {
+test.each([true, 'inline'] as const)(
+  'the installed debugger shows the source of compiled code (source map: %s)',
+  async (sourcemap) => {
     const file = join(project, 'out', 'shop.js')
     await build({
       input: join(project, 'shop.ts'),
@@ -28,7 +25,7 @@ test.each([
       treeshake: false,
       output: { file, sourcemap, minify: false },
     })
-    using session = new Session(project, [await nodeBinary(version), file])
+    using session = new Session(project, [process.execPath, file])
     const failed = await session.see(/miner>$/)
     expect(failed).toMatch(
       /> +8 +throw new RangeError\(order.item as string\)[^]*order = \{ item: 'gold' \}\n → price +\S*shop.ts:8/,

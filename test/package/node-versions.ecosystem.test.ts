@@ -8,6 +8,9 @@ import { deadline } from '../support/headroom.ts'
 import { execute, INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 import { COMMAND, describeOnNode } from './support/on-node.ts'
 
+/** The first release of the major version that `engines` names. */
+const OLDEST_NODE = '26.0.0'
+
 describe('the package', () => {
   let project: string
   beforeAll(async () => {
@@ -15,10 +18,10 @@ describe('the package', () => {
   }, INSTALL_MS)
   afterAll(async () => await rm(project, { recursive: true, force: true }))
 
-  for (const version of ['24.2.0', process.versions.node]) describeOnNode(version, () => project)
+  describeOnNode(OLDEST_NODE, () => project)
 
   // The preload reads private fields of Node: a server's `_handle`, and a socket's `_httpMessage` and `parser`.
-  test.each(['22.18.0', '24.2.0', process.versions.node])(
+  test.each([OLDEST_NODE, process.versions.node])(
     'replaces a server under load on Node %s, and waits for a long request but not for a WebSocket',
     async (version) => {
       const node = await nodeBinary(version)
@@ -52,7 +55,7 @@ describe('the package', () => {
     INSTALL_MS,
   )
 
-  test.each(['18.20.8', '20.19.0', '22.17.0', '23.11.0', '24.1.0'])(
+  test.each(['18.20.8', '22.18.0', '24.2.0'])(
     'names the Node that it needs on %s',
     async (version) => {
       const node = await nodeBinary(version)

@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { startPostgres, whyNoPostgres } from '../support/postgres.ts'
-import { releasedBuild } from '../support/released.ts'
 import { generatePrismaClient } from './support/prisma.ts'
 
 const PACKAGES = [
@@ -49,21 +48,18 @@ function allOf(value: unknown, names: string): object {
 }
 
 test.skipIf(reason !== undefined)(
-  `no secret of a real client reaches the store or a page, nor a page from the rows of 0.6.0${reason ? `: ${reason}` : ''}`,
+  `no secret of a real client reaches the store or a page${reason ? `: ${reason}` : ''}`,
   async () => {
     const project = await newProject({ packages: PACKAGES })
     onTestFinished(async () => await rm(project, { recursive: true, force: true }))
     for (const path of FIXTURES) await cp(new URL(path, import.meta.url), join(project, path.replace('fixtures/', '')))
     await generatePrismaClient(project)
     await using database = await startPostgres({ password: SECRET })
-    async function main(action: 'run' | 'read', library: string, file: string): Promise<object> {
-      const args = [action, library, `sqlite:${file}`, await database.newDatabase()]
-      const printed = await execute(process.execPath, ['secret-runs.mjs', ...args], project)
-      const isStored = globSync(join(project, `${file}*`)).some((path) => readFileSync(path).includes(SECRET))
-      return { ...(JSON.parse(printed.split('\n').at(-1)!) as object), isStored }
-    }
+    const args = ['secret-runs.mjs', 'sqlite:runs.db', database.url]
+    const printed = await execute(process.execPath, args, project)
+    const isStored = globSync(join(project, 'runs.db*')).some((path) => readFileSync(path).includes(SECRET))
 
-    expect(await main('run', 'greenroom', 'new.db')).toMatchObject({
+    expect({ ...(JSON.parse(printed.split('\n').at(-1)!) as object), isStored }).toMatchObject({
       seen: SEEN,
       bodies: allOf(['a', 'a', 'a'], 'got superagent'),
       leaks: [],
@@ -73,9 +69,6 @@ test.skipIf(reason !== undefined)(
       refusedForChild: ['mongoose', 'mongooseId'],
       isStored: false,
     })
-    const released = join(await releasedBuild('0.6.0'), 'index.ts')
-    expect(await main('run', released, 'old.db')).toMatchObject({ leaks: expect.arrayContaining(['sequelize']) })
-    expect(await main('read', 'greenroom', 'old.db')).toMatchObject({ leaks: [], unfinished: [], isStored: true })
   },
   2 * INSTALL_MS,
 )

@@ -8,10 +8,9 @@ import { type Host, whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
 import { fixtureSource } from '../support/fixture-source.ts'
 import { deadline } from '../support/headroom.ts'
-import { INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
+import { INSTALL_MS, newProject } from '../support/installed.ts'
 import type { Program } from '../support/program.ts'
 import { QUIET } from '../support/quiet.ts'
-import { releasedBuild, releasesBefore } from '../support/released.ts'
 import { CodeHosts, STEP_MS } from './support/code-hosts.ts'
 import { newWorkspace, sizes, writeFiles } from './support/workspace.ts'
 
@@ -93,36 +92,15 @@ describe.skipIf(reason !== undefined)(
       },
     )
 
-    test("a host on Node 22.18 runs the workspace, and its stacks show the user's paths", async () => {
+    test("a host runs the workspace, and its stacks show the user's paths", async () => {
       const hosts = new CodeHosts(['alpha'], { workspace: workspaces.npm, bare })
-      await hosts.up('alpha', { node: await nodeBinary('22.18.0') })
+      await hosts.up('alpha')
       const main = await hosts.start('run', '--ship', 'main.ts', 'alpha')
-      expect(await logo(main, 64)).toEqual({ size: '64x32', ...ON_ALPHA, node: '22.18.0' })
+      expect(await logo(main, 64)).toEqual({ size: '64x32', ...ON_ALPHA })
       const file = pathToFileURL(join(workspaces.npm, 'sizes/index.ts')).href
       expect((await logo(main, 0)).error).toContain(`${file}:2:24`)
       await finish(main)
     })
-
-    test.each(releasesBefore('0.3.0'))(
-      'a host of release %s is never chosen, and the error says what it lacks',
-      async (release) => {
-        const hosts = new CodeHosts(['old', 'alpha'], { workspace: workspaces.npm, bare })
-        await hosts.up('old', { command: join(await releasedBuild(release), 'cli/index.ts'), flags: ['--allow-spawn'] })
-        const refused = await hosts.start('run', '--ship', 'main.ts', 'old', '3000')
-        refused.type(JSON.stringify([0, 64]))
-        expect(await refused.waitForLine('--allow-code', STEP_MS)).toContain('old')
-        refused.endInput()
-        await refused.waitForExit(STEP_MS)
-        expect(refused.stdout.join('\n')).not.toContain('"size"')
-
-        await hosts.up('alpha')
-        const main = await hosts.start('run', '--ship', 'main.ts', 'old,alpha')
-        for (const outcome of await Promise.all([1, 2, 3, 4].map(async () => await logo(main, 64))))
-          expect(outcome).toEqual({ size: '64x32', ...ON_ALPHA })
-        await finish(main)
-        expect(main.stderr.filter((line) => /\bold\b/.test(line))).toEqual([])
-      },
-    )
 
     test.each(['sender', 'host'])(
       'a slow upload shows progress, a kill of the %s leaves no half version, and a retry works',

@@ -17,7 +17,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { eventually as eventuallyWithin } from '../support/eventually.ts'
 import { fixtureScript } from '../support/fixture-source.ts'
-import { execute, INSTALL_MS, newProject, nodeBinary, shellEnvironment } from '../support/installed.ts'
+import { execute, INSTALL_MS, newProject, shellEnvironment } from '../support/installed.ts'
 
 const PROGRAM = fixtureScript(new URL('fixtures/how-loaded.ts', import.meta.url))
 const LINKER = 'node_modules/greenroom/dist/boot/link.mjs'
@@ -98,8 +98,8 @@ function hold(command = [process.execPath]): { kill(): Promise<void>; finish(): 
 }
 
 /** Runs the program until it has linked into this folder, and returns its output. */
-async function startAndLink(folder = own, command?: string[]): Promise<string> {
-  const program = hold(command)
+async function startAndLink(folder = own): Promise<string> {
+  const program = hold()
   await eventually('the packages are linked', () => scriptsIn(folder).length === 1)
   return await program.finish()
 }
@@ -229,13 +229,12 @@ test("a module that cannot be linked is left to Node's loader, and is tried agai
   expect(existsSync(note)).toBe(false)
 })
 
-test.each(['22.18.0', '24.2.0', process.versions.node])(
-  'Node %s links the packages, and loads them itself with GREENROOM_BOOT=modules',
-  async (version) => {
-    const node = await nodeBinary(version)
-    await startAndLink(own, [node])
-    expect(await start({}, [node])).toBe(LINKED)
-    expect(await start({ GREENROOM_BOOT: 'modules' }, [node])).toBe(BY_NODE)
+test(
+  'the packages are linked, and Node loads them itself with GREENROOM_BOOT=modules',
+  async () => {
+    await startAndLink()
+    expect(await start()).toBe(LINKED)
+    expect(await start({ GREENROOM_BOOT: 'modules' })).toBe(BY_NODE)
   },
   INSTALL_MS,
 )
@@ -245,17 +244,21 @@ test("a process with the bundlers' condition still has one copy of the library",
   expect(await start({}, [process.execPath, '--conditions=module'])).toBe(LINKED)
 })
 
-test.each(['22.18.0', '24.2.0', process.versions.node])(
-  "Node %s runs a patch to one of greenroom's modules in the command and in greenroom/testing",
-  async (version) => {
-    const node = await nodeBinary(version)
+test(
+  "a patch to one of greenroom's modules runs in the command and in greenroom/testing",
+  async () => {
     const file = 'node_modules/greenroom/dist/testing/index.js'
     change(file, (code) => `${code}\nconsole.log('patched')\n`)
-    expect(await execute(node, ['-e', "import('greenroom/testing')"], project)).toBe('patched\n')
-    expect(await start({}, [node])).toBe(BY_NODE)
+    expect(await execute(process.execPath, ['-e', "import('greenroom/testing')"], project)).toBe('patched\n')
+    expect(await start()).toBe(BY_NODE)
     const env = { XDG_RUNTIME_DIR: project, XDG_STATE_HOME: project, XDG_CONFIG_HOME: project }
     // It exits with 1, because no mesh runs.
-    const doctor = execute(node, ['node_modules/greenroom/dist/cli/index.js', 'doctor', '--json'], project, { env })
+    const doctor = execute(
+      process.execPath,
+      ['node_modules/greenroom/dist/cli/index.js', 'doctor', '--json'],
+      project,
+      { env },
+    )
     await expect(doctor).rejects.toThrow(`${file} is patched`)
   },
   INSTALL_MS,

@@ -188,7 +188,7 @@ async function installProject(tarball: string, { manifest, packages, saveDev }: 
 }
 
 /**
- * Installs tools such as `node@22.18.0`, also those for another system, and returns the cached folder that holds their
+ * Installs tools such as `node@26.0.0`, also those for another system, and returns the cached folder that holds their
  * node_modules.
  */
 export async function installTools(...specs: string[]): Promise<string> {

@@ -3,7 +3,6 @@ import { expect, test } from 'vitest'
 import type { Site as ProxiedSite } from '../../../deploy/proxy/sites.ts'
 import { startMachines } from '../../hosts/support/machines.ts'
 import { type Host, whyNoNetwork } from '../../hosts/support/network.ts'
-import { fromSources } from '../../package/support/builds.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { ROOT_IS_UP } from '../../support/lines.ts'
 import { startProgram } from '../../support/program.ts'
@@ -23,7 +22,7 @@ test.skipIf(whyNoNetwork() !== undefined)(
       const join = host === own ? [] : ['--join', await greenroom('invite')]
       const args = ['up', '--allow-code', '--tag', 'web', ...join, ...flags.split(' ')]
       const options = { args, command: host.command, env: machines.env(host), cwd: machines.directory }
-      const root = await startProgram((await fromSources()).command, options)
+      const root = await startProgram(new URL('../../../cli/index.ts', import.meta.url), options)
       await root.waitForLine(ROOT_IS_UP, 60_000)
     }
     for (const host of machines.hosts) machines.network.addInterface(host, 'nat0', SHARED)

@@ -24,10 +24,6 @@ interface Setup {
 interface UpOptions {
   /** Default `--allow-code`. */
   readonly flags?: readonly string[]
-  /** A Node executable; default this one. */
-  readonly node?: string
-  /** The command file of another build. */
-  readonly command?: string
   /** More variables. */
   readonly env?: Readonly<Record<string, string>>
 }
@@ -54,17 +50,16 @@ export class CodeHosts {
   }
 
   /** Runs `greenroom up` on a host until the laptop sees it. The first host founds the mesh. */
-  async up(name: string, { flags = ['--allow-code'], node, command, env }: UpOptions = {}): Promise<Program> {
+  async up(name: string, { flags = ['--allow-code'], env }: UpOptions = {}): Promise<Program> {
     const { workspace, bare } = this.#setup
     const host = this.host(name)
     const start = async (...args: string[]): Promise<Program> =>
-      await startProgram(command ?? join(bare, COMMAND), {
+      await startProgram(join(bare, COMMAND), {
         args,
         cwd: bare,
         command: [...host.command, ...hideFolder(workspace)],
         env: { ...this.#env(host), TEST_HOST: name, ...env },
         fromModules: true,
-        ...(node === undefined ? {} : { node }),
       })
     if (this.#invitation !== undefined && !this.#members.has(name))
       await outputOf(await start('join', this.#invitation))
