@@ -111,7 +111,7 @@ describe.skipIf(process.platform !== 'linux')('debugging shipped code', { timeou
     await using _host = await startHost()
     await build({
       input: [join(project, 'main.ts'), join(project, 'shop.ts')],
-      external: [/index\.ts$/, 'rates', /^node:/],
+      external: [/(index|observe)\.ts$/, 'rates', /^node:/],
       treeshake: false,
       output: { dir: project, sourcemap: true, minify: false },
     })
