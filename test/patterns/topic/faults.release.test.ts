@@ -59,8 +59,9 @@ test(
         [20_000, 100],
         [5, 900_000],
       ] as const) {
-        await reader.ask('listen', name, count)
-        await writer.ask('send', name, count, bytes)
+        // While a topic is new, a later subscription may also get its first messages.
+        await reader.ask('listen', `${name}/${count}`, count)
+        await writer.ask('send', `${name}/${count}`, count, bytes)
         expect(await reader.ask('tally')).toEqual(complete(count))
       }
       await reader.ask('listen', name, 3_000)
