@@ -1,7 +1,7 @@
 // A mesh is upgraded one machine at a time, so this build and the last release must share all of it.
 // Isolated: it loads a second copy of greenroom/web.
 import { randomBytes } from 'node:crypto'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test, vi } from 'vitest'
@@ -176,6 +176,8 @@ describe.skipIf(whyNoPostgres() !== undefined)('on PostgreSQL', () => {
     const untilDone = (count: number) =>
       expect.poll(() => jobs.count({ where: { status: 'done' } }), patiently).toBe(count)
 
+    const gate = join(folder.path, 'gate')
+
     await using resident = await startMember(first, { store: postgres.url })
     await run(async () => {
       await startAt(first, 'early')
@@ -186,15 +188,21 @@ describe.skipIf(whyNoPostgres() !== undefined)('on PostgreSQL', () => {
       await expect
         .poll(() => readWitness().map(({ replica }) => replica), patiently)
         .toEqual([first, first, first, second])
-      writeFileSync(join(folder.path, 'gate'), '')
+      writeFileSync(gate, '')
+      await untilDone(100)
+
+      // The stop interrupts the jobs that wait at the gate, so none can end without its commit.
+      rmSync(gate)
       await startAt(first, 'last')
+      await expect.poll(() => readWitness().filter(({ key }) => key.includes('last')), patiently).toHaveLength(4)
       await stop(resident)
+      writeFileSync(gate, '')
       await untilDone(150)
     }, MESH)
 
     const events = readWitness()
-    const begun = events.filter(({ type }) => type === 'begin').map(({ key }) => key)
-    expect(begun.toSorted()).toEqual(['early', 'late', 'last'].flatMap(keysOf).toSorted())
+    const ended = events.filter(({ type }) => type === 'end').map(({ key }) => key)
+    expect(ended.toSorted()).toEqual(['early', 'late', 'last'].flatMap(keysOf).toSorted())
     expect(mostAtOnce(events)).toBe(AT_ONCE)
   })
 
