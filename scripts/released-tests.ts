@@ -3,7 +3,7 @@
 //   npm run test:released             all of them
 //   npm run test:released -- streams  only the files whose path has a word
 import { execFileSync } from 'node:child_process'
-import { cpSync, globSync, mkdtempDisposableSync, symlinkSync, writeFileSync } from 'node:fs'
+import { appendFileSync, cpSync, globSync, mkdtempDisposableSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { LAST_RELEASE } from '../test/support/last-release.ts'
@@ -48,6 +48,8 @@ function combine(folder: string): void {
   execFileSync('git', ['clone', '--quiet', '--shared', '--no-checkout', root, folder])
   execFileSync('git', ['checkout', '--quiet', LAST_RELEASE.commit, '--', 'test'], { cwd: folder })
   for (const file of listFiles(root)) if (!file.startsWith('test/')) cpSync(join(root, file), join(folder, file))
+  // The last release's tests take the names of these sub-paths from the main entry.
+  appendFileSync(join(folder, 'index.ts'), "export * from './observe.ts'\nexport * from './admin.ts'\n")
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
 }
 
