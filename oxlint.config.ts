@@ -18,6 +18,16 @@ const typeAware = process.env['LINT_WITHOUT_TYPES'] === undefined
 
 const VALIBOT = { regex: '^valibot$', message: 'Use node/input/shapes.ts, which bounds the work on refused values.' }
 
+/** The readers of stored formats, the two files that define this release and the floor, and what is no part of the product. */
+const MAY_NAME_RELEASES = [
+  'deploy/records/upgrade-record.ts',
+  'durable/store/{timer-status,postgres/layout,postgres/schema}.ts',
+  'durable/workflow/{format/journal,format/old-clients,queue/migrate-tenants,replay/older-orders}.ts',
+  'features/code/{cache/trees,copies/fill-copy}.ts',
+  'node/system/{version,release-floor}.ts',
+  '{test,bench,scripts}/**',
+]
+
 /** Forbids relative imports from these top folders. */
 function forbid(folders: readonly string[], message: string): object {
   return { regex: `^(\\.\\./)+(${folders.join('|')})(/|\\.ts$)`, message }
@@ -44,6 +54,7 @@ export default defineConfig({
     'typescript/no-explicit-any': 'error',
     'typescript/consistent-type-imports': 'error',
     'greenroom/import-order': 'error',
+    'greenroom/no-release-numbers': 'error',
     'greenroom/one-effect': 'error',
     'import/no-cycle': ['error', { ignoreTypes: false }],
     'no-unused-vars': ['error', { argsIgnorePattern: '^_', varsIgnorePattern: '^_' }],
@@ -52,6 +63,7 @@ export default defineConfig({
   },
   overrides: [
     restrictImports('**', []),
+    { files: MAY_NAME_RELEASES, rules: { 'greenroom/no-release-numbers': 'off' } },
     restrictImports('web/**', [
       { regex: '^node:', message: 'web/ runs in browsers.' },
       forbid(

@@ -1,5 +1,6 @@
 // The project's own lint rules. oxlint.config.ts turns them on.
 import { checkImportOrder } from './import-order.ts'
+import { checkReleaseNumbers } from './lint-releases.ts'
 import { checkScaledTimeouts } from './lint-timeouts.ts'
 
 /** The part of a syntax tree's node that the rules read. */
@@ -39,6 +40,7 @@ export default {
   meta: { name: 'greenroom' },
   rules: {
     'import-order': { create: checkImportOrder },
+    'no-release-numbers': { create: checkReleaseNumbers },
     'one-effect': { create: checkOneEffect },
     'scaled-timeouts': { create: checkScaledTimeouts },
   },

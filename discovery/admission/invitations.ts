@@ -47,7 +47,7 @@ export type Refusal = string
  *
  * Any member can verify an invitation by its HMAC (RFC 2104), so only those with a use limit need storage. Each has a
  * directory with one exclusively created file per use, so several roots cannot exceed the limit together. It is kept in
- * the state directory, which survives a reboot, and in the runtime directory, where the first release counts.
+ * the state directory, which survives a reboot, and in the runtime directory, for a program that may not write to the former.
  */
 export class InvitationIssuer {
   readonly #mesh: string

@@ -20,7 +20,7 @@ import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 const MAX_MEMBERSHIP_BYTES = 64 * 1024
 const FOUNDED = 'founded:'
 
-/** The durable record that this machine is in a mesh. A founder's has the same fields, so the first release reads it. */
+/** The durable record that this machine is in a mesh. */
 export interface Membership {
   readonly secret: Uint8Array
   /** The id of the invitation that it joined by, or else `founded:` and the id of its first secret. */

@@ -100,7 +100,7 @@ async function openOrFound(paths: MeshPaths, given?: Uint8Array, newSecret?: Uin
     try {
       await foundMembership(paths, first)
     } catch (error) {
-      // The first release founded a mesh without looking at the state directory.
+      // An unsafe state directory must not hold the secret, but the mesh can still run.
       if (!(error instanceof GreenroomError) || error.code !== 'RENDEZVOUS_UNSAFE') throw error
       return await openTransient(paths, first, error.message)
     }
@@ -208,7 +208,7 @@ async function saveInRuntime(runtime: string, ledger: Ledger): Promise<void> {
   await updateRuntimeSecret(runtime, ledger.newest)
 }
 
-/** Keeps everything in the runtime folder, as the first release did. */
+/** Keeps everything in the runtime folder. */
 async function openTransient({ mesh, runtime }: MeshPaths, secret: Uint8Array, reason: string): Promise<MeshFiles> {
   warnOnce(`mesh '${mesh}' is stored only in ${runtime} and may not survive a reboot: ${reason}`)
   await createRuntimeSecret(runtime, secret)

@@ -21,7 +21,7 @@ export interface MeshPaths {
   readonly state: string
   readonly membership: string
   readonly ledger: string
-  /** A guest's invitation. The first release ignores this file. */
+  /** A guest's invitation. */
   readonly guest: string
   /** The folder of identities, addresses and invitation counts. */
   readonly kept: string

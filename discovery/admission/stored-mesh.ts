@@ -22,8 +22,8 @@ export interface StoredMesh {
 }
 
 /**
- * Reads a mesh's files without changing any. The first release keeps a founder's ledger in the runtime folder, and goes
- * on writing there while it runs, so that ledger is merged at every reading.
+ * Reads a mesh's files without changing any. A program that may not write to the state directory keeps its ledger in the
+ * runtime folder, so that ledger is merged at every reading.
  *
  * @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE`
  */

@@ -1,7 +1,7 @@
 // The floor: the oldest release that may share a mesh with this build. No other code asks how old a peer is.
 import { GreenroomError } from '../errors/errors.ts'
 
-export const OLDEST_RELEASE = '0.8.0'
+const OLDEST_RELEASE = '0.8.0'
 
 /** The number in this build's records. Raise it when a peer must be able to tell that the wire has changed. */
 export const PROTOCOL = 1

@@ -3,7 +3,7 @@ import { GreenroomError } from '../../node/errors/errors.ts'
 import { findInvitation, invitationLine } from '../../node/input/find-invitation.ts'
 import { decode, encode } from '../codec/codec.ts'
 
-/** A member's invitation has version 1, and the first release refuses all others. */
+/** A member's invitation has version 1. */
 const VERSION = 2
 export const GUEST_KEY_BYTES = 32
 

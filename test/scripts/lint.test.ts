@@ -114,3 +114,15 @@ test("lint refuses a test's timeout unless it is scaled exactly once", () => {
   const files = Object.entries({ ...wrong, ...right }).map(([name, code]) => [`test/${name}.js`, code])
   expect(refused(Object.fromEntries(files))).toEqual(Object.keys(wrong).map((name) => `test/${name}.js`))
 })
+
+test("lint refuses a release's number outside the readers of stored formats", () => {
+  const named = {
+    'rpc/comment.ts': '// Release 0.7.0 sends none.\nexport const a = 1',
+    'rpc/text.ts': "export const a = 'upgrade it to 0.10.1.'",
+  }
+  const allowed = {
+    'rpc/others.ts': "export const a = ['0.0.0.0', '10.8.0.2', '/relay/0.2.0/stop', 0.5]",
+    'durable/store/timer-status.ts': '// The columns of release 0.3.0.\nexport const a = 1',
+  }
+  expect(refused({ ...named, ...allowed })).toEqual(Object.keys(named))
+})

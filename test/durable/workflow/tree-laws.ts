@@ -162,7 +162,7 @@ const LAWS = {
   },
 } satisfies Record<string, (history: History) => Iterable<object>>
 
-export type Law = keyof typeof LAWS
+type Law = keyof typeof LAWS
 /** Has only the laws that are broken. */
 export type Breaches = Partial<Record<Law, object[]>>
 
