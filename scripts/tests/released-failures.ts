@@ -5,4 +5,9 @@
  * By the reason: a part of each test's full name, or the path of a whole file. Each corrected result is listed for users
  * in docs/operations/upgrading.md.
  */
-export const KNOWN_FAILURES: Readonly<Record<string, readonly string[]>> = {}
+export const KNOWN_FAILURES: Readonly<Record<string, readonly string[]>> = {
+  'The former name `host` is `hostingRoot`.': [
+    'of a host moves its actors under',
+    "of a pool's worker or its host replaces the worker",
+  ],
+}
