@@ -124,7 +124,7 @@ describe('greenroom stream', () => {
   })
 })
 
-describe('greenroom ping and rtt', () => {
+describe('greenroom ping', () => {
   test('count the replies of each actor', async () => {
     expect(await json('ping', 'chorus', '--count', '3', '--interval', '1ms', ...patiently)).toMatchObject({
       name: 'chorus',

@@ -37,7 +37,7 @@ test('why follows a cancel through three processes to the error, after the progr
     root: 'stopped',
   })
   const { stdout } = await greenroom('why', 'chorus')
-  expect(stdout).toMatch(/first cause: miner \(\w+\) raised an error: RangeError: no price for gold \(shop\.ts:4\)$/)
+  expect(stdout).toMatch(/first cause: miner \(\w+\) raised an error: RangeError: no price for gold \(shop\.ts:5\)$/)
   const end = (await explainActor('chorus')).actor.id.slice(-4)
   for (const given of [end, `…${end}`, `chorus (${end})`]) expect((await greenroom('why', given)).stdout).toBe(stdout)
   for (const given of [end.slice(1), `miner (${end})`]) expect((await greenroom('why', given)).code).toBe(4)
