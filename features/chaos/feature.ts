@@ -29,7 +29,7 @@ const injectors = new LazyState<FaultInjector>(async () => (await import('./faul
 
 /** Injects faults into running actors. */
 export const chaos: Feature<ChaosFeatureOptions, ChaosSettings> = {
-  options: { allowChaos: option.flag },
+  options: { allowChaos: option.boolean },
   inherit: ({ allowChaos }, runtime) => ({ allowChaos, linkRule: injectors.of(runtime)?.linkRule }),
   builtins: [
     serve(CHAOS_STATUS, allowsChaos),

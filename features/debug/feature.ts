@@ -36,7 +36,7 @@ const debuggerOf = (runtime: ActorRuntime): Promise<ActorDebugger> =>
 
 /** Stops actors at errors and breakpoints, and lets debuggers attach to them. */
 export const debug: Feature<DebugFeatureOptions, DebugSettings, Pick<DebugSettings, 'debug'>> = {
-  options: { debug: option.flag, allowDebug: option.flag },
+  options: { debug: option.boolean, allowDebug: option.boolean },
   configure: (options) => ({
     allowDebug: options.allowDebug,
     opensTerminal: options.debug ?? readEnvSwitch('GREENROOM_DEBUG') === 'on',

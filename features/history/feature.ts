@@ -30,7 +30,7 @@ const historyServers = new RuntimeState<HistoryServer>()
 
 /** Records starts, ends and their causes on disk. */
 export const history: Feature<HistoryFeatureOptions, HistorySettings> = {
-  options: { history: option.flag },
+  options: { history: option.boolean },
   configure: (options, { hasRecordingHost }) => ({ keepsHistory: options.history, hasRecordingHost }),
   inherit: (_own, runtime) => ({ history: runtime.history?.directory }),
   builtins: [

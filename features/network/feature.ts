@@ -150,7 +150,7 @@ export const meshProfile: Feature<object, SeedSettings & { readonly takesMeshPro
 }
 
 export const mdns: Feature<MdnsFeatureOptions> = {
-  options: { mdns: option.flag },
+  options: { mdns: option.boolean },
   configure(options, root) {
     if (options.mdns !== true) return {}
     root.refuseInGuest('mdns')

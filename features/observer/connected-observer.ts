@@ -44,7 +44,7 @@ const RECENT_LINES = 100
 
 const EVENT_OPTIONS: OptionTypes<EventOptions> = {
   recent: option.integer(0, MAX_RECALLED_ITEMS),
-  follow: option.flag,
+  follow: option.boolean,
   actors: option.list(option.string(), MAX_NAMED_ACTORS),
   ...TREE_OPTIONS,
 }

@@ -14,7 +14,7 @@ export function readEnv(
 }
 
 /** The words for a flag that is set, and for one that is not. */
-export const SWITCH_WORDS: Readonly<Record<'on' | 'off', readonly string[]>> = {
+const SWITCH_WORDS: Readonly<Record<'on' | 'off', readonly string[]>> = {
   on: ['on', '1', 'true', 'yes'],
   off: ['off', '0', 'false', 'no'],
 }

@@ -1,7 +1,6 @@
 // Types of the options that users pass. Data from peers and files is checked by shapes.ts.
 import { InvalidArgument } from '../errors/errors.ts'
 import { MAX_TIMEOUT_MS } from '../scopes/timeouts.ts'
-import { SWITCH_WORDS } from './environment.ts'
 import { type OptionType, type OptionTypes, readOptions, showGiven } from './read-options.ts'
 
 /** A number that passes a test. @param expected the test in words, such as `above 0` */
@@ -27,14 +26,6 @@ export function milliseconds(min: number, max: number = MAX_TIMEOUT_MS): OptionT
 
 export const boolean: OptionType<boolean> = (value, path) =>
   typeof value === 'boolean' ? value : refuse(path, 'true or false', value)
-
-/** A boolean that may also be passed as it comes from the environment, such as `'true'`, `0` or `''`. */
-export const flag: OptionType<boolean> = (value, path) => {
-  const word = typeof value === 'string' || typeof value === 'number' ? String(value).toLowerCase() : undefined
-  if (SWITCH_WORDS.on.some((on) => on === word)) return true
-  if (word === '' || SWITCH_WORDS.off.some((off) => off === word)) return false
-  return boolean(value, path)
-}
 
 export function string(maxLength = Infinity): OptionType<string> {
   const expected = maxLength === Infinity ? 'a string' : `a string of at most ${maxLength} characters`

@@ -37,7 +37,7 @@ export interface VitalsOptions {
 
 const VITALS_OPTIONS: OptionTypes<VitalsOptions> = {
   roundTripMs: roundTripType,
-  brief: option.flag,
+  brief: option.boolean,
 }
 
 /**

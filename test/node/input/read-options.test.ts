@@ -87,15 +87,16 @@ test.each([
   [{ identity: 'keep' }, "identity 'keep' is unknown: use one of fresh, kept"],
   [{ allowSpawn: { maxActors: '8' } }, "allowSpawn.maxActors must be a number, got the string '8'"],
   [{ mdns: 'lan' }, "mdns must be true or false, got 'lan'"],
+  [{ allowDebug: 'off' }, "allowDebug must be true or false, got 'off'"],
   [{ listen: 4001 }, "listen takes addresses as strings, such as 'host:4001' or ':4001', got 4001"],
   [{ mesh: 'studio\r' }, "mesh 'studio\\r' cannot be used"],
 ])('%j is refused with what is wrong', async (options, message) => {
   await expect(greenroom.joinMesh(options as never)).rejects.toThrow(message)
 })
 
-test('null, falsy flags and inherited options are accepted', async () => {
+test('null, false and inherited options are accepted', async () => {
   const defaults: object = Object.create({ name: 'frank' }) as object
-  const options = Object.assign(defaults, { mesh: null, profile: null, identity: false, mdns: '', modules: [film] })
+  const options = Object.assign(defaults, { mesh: null, profile: null, identity: false, modules: [film] })
   await using _mesh = await greenroom.joinMesh(options as never)
   const portal = await greenroom.waitForActor('frank')
   expect(await portal.run(hi)).toBe('Hi my name is frank')
