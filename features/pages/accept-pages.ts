@@ -27,9 +27,6 @@ const endedSessions = new LazyState<EndedSessions>(async () => (await import('./
  * the functions of one actor. Watches do not count as streams, and a slow page skips to the newest view and delays
  * nobody else.
  *
- * Node before 22.21 and 24.9 cannot ignore an upgrade request on a server that has WebSockets. On those versions, a
- * request with `Upgrade: h2c`, as `curl --http2` sends it, gets a 404.
- *
  * @param server the result of express's `listen` or Hono's `serve`, or Fastify's `app.server`. It need not listen yet.
  * @throws InvalidArgument naming the invalid argument, or if the path is taken
  * @throws GreenroomError `NO_ACTOR` before `joinMesh` or `run`, or `ONLY_A_GUEST`

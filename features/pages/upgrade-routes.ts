@@ -4,7 +4,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 
 export type UpgradeHandler = (request: IncomingMessage, socket: Socket, head: Buffer) => void
 type Routes = Map<string, UpgradeHandler>
-/** Node has the callback from 22.21 and 24.9. */
+/** A server that speaks only HTTP/2 lacks the callback. */
 type HttpServer = Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean }
 
 const routesOfServers = new WeakMap<Server, Routes>()

@@ -1,5 +1,4 @@
-// Node 18 has no named export `styleText`, and would fail before the version check.
-import util, { inspect } from 'node:util'
+import { inspect, styleText } from 'node:util'
 import debug from 'debug'
 import { type CallRef, type CancelScope, currentScope } from '../scopes/cancel-scope.ts'
 import { InvalidArgument, showActor } from '../errors/errors.ts'
@@ -140,7 +139,7 @@ function emit(level: Severity, area: string, message: string, details: readonly 
   const text = withoutHiddenValues([message, ...details.map(show)].join(' '))
   buffer.write({ at, level, area, text: truncate(text, MAX_LINE_TEXT), ...(call === undefined ? {} : { call }) })
   const time = new Date(at).toISOString().slice(11, 23)
-  const word = util.styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stderr })
+  const word = styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stderr })
   const source = `${showActor(actor)} ${area}${showCall(call)}`
   write(`${time} ${word} ${visible(source)}: ${escapeLogText(text)}`, level)
 }

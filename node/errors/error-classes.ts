@@ -14,7 +14,7 @@ const OWN = 'greenroom/'
 /** A minifier needs this many characters only in a large bundle. */
 const MINIFIED_LENGTH = 3
 
-/** Built-in classes. The oldest supported Node lacks `SuppressedError`. */
+/** Built-in classes. Safari lacks `SuppressedError`. */
 const BUILT_IN = new Map<string, ErrorClass>(
   [
     Error,

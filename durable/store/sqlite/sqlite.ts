@@ -34,31 +34,23 @@ export async function openSqlite(file: string, create: boolean = true): Promise<
     kinds: () => thread.run('kinds'),
     timersOf: (path) => thread.run('timersOf', path),
     async *dump() {
-      const reader = await thread.another()
-      try {
-        await reader.run('beginDump')
-        for (;;) {
-          const page = await reader.run('dumpPage')
-          if (page.length === 0) return
-          yield page
-        }
-      } finally {
-        await reader[Symbol.asyncDispose]()
+      await using reader = await thread.another()
+      await reader.run('beginDump')
+      for (;;) {
+        const page = await reader.run('dumpPage')
+        if (page.length === 0) return
+        yield page
       }
     },
     async restore(pages) {
-      const writer = await thread.another()
-      try {
-        await writer.run('beginRestore')
-        for await (const page of pages) {
-          refuseRequests(page)
-          const clash = await writer.run('restorePage', page)
-          if (clash !== undefined) throw existsAlready(clash, location)
-        }
-        await writer.run('endRestore')
-      } finally {
-        await writer[Symbol.asyncDispose]()
+      await using writer = await thread.another()
+      await writer.run('beginRestore')
+      for await (const page of pages) {
+        refuseRequests(page)
+        const clash = await writer.run('restorePage', page)
+        if (clash !== undefined) throw existsAlready(clash, location)
       }
+      await writer.run('endRestore')
     },
     async [Symbol.asyncDispose]() {
       // The last connection moves the log into the file, but only if no other is closing.
