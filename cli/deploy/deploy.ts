@@ -29,9 +29,6 @@ import { rollBack } from './roll-back.ts'
 import { RolloutPrinter } from './rollout-printer.ts'
 import { withHosts } from './with-hosts.ts'
 
-/** A dry run lists so many packages, so that what stays behind remains on the screen. @limit Internal */
-const DRY_RUN_PACKAGES = 5
-
 type Options = DeployOptions['deploy']
 
 /** A deploy's command line, checked as far as that needs no mesh. */
@@ -84,7 +81,7 @@ async function dryRun({ name, source, options, variables, output, printer }: Req
   const warn = printer.warnOnce
   const code = new DeployedCode(source, chooseSettings(options, source).settings, warn)
   try {
-    await printVersion(await code.version(ownPlatform()), output, DRY_RUN_PACKAGES)
+    await printVersion(await code.version(ownPlatform()), output)
   } finally {
     await code.close()
   }

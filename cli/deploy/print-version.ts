@@ -6,6 +6,9 @@ import { ownPlatform, showPlatform } from '../../features/code/format/platform.t
 import type { LeftOut } from '../../features/code/scan/left-out.ts'
 import type { ProjectVersion } from '../../features/code/scan/project.ts'
 
+/** A dry run lists so many packages, so that what stays behind remains on the screen. @limit Internal */
+const DRY_RUN_PACKAGES = 5
+
 const REASONS: Readonly<Record<LeftOut['why'], string>> = {
   ignored: 'ignored by git',
   secret: 'may hold secrets',
@@ -14,11 +17,8 @@ const REASONS: Readonly<Record<LeftOut['why'], string>> = {
   'not imported': 'not imported',
 }
 
-/**
- * Prints what a version sends, and what stays behind.
- * @param maxPackages the table has so many of the largest packages, and a line sums up all. JSON always has all.
- */
-export async function printVersion(scanned: ProjectVersion, out: Output, maxPackages: number): Promise<void> {
+/** Prints what a version sends, and what stays behind. The table has the largest packages, and JSON has all. */
+export async function printVersion(scanned: ProjectVersion, out: Output): Promise<void> {
   const { id, folder, manifests, packages, unresolved, leftOut, buildOutput } = scanned
   const platform = manifests.at(-1)!.manifest.platform ?? ownPlatform()
   const files = manifests.at(-1)!.manifest.files.map(({ path, size }) => ({ path, bytes: size }))
@@ -49,9 +49,9 @@ export async function printVersion(scanned: ProjectVersion, out: Output, maxPack
         { title: 'FILES', cell: (row) => String(row.files), right: true },
         { title: 'PACKAGE', cell: ({ name, version }) => visible(`${name} ${version}`) },
       ],
-      packages.toSorted((a, b) => b.bytes - a.bytes).slice(0, maxPackages),
+      packages.toSorted((a, b) => b.bytes - a.bytes).slice(0, DRY_RUN_PACKAGES),
     )
-  if (packages.length > maxPackages) {
+  if (packages.length > DRY_RUN_PACKAGES) {
     const bytes = showBytes(packages.reduce((sum, one) => sum + one.bytes, 0))
     await out.line(`These are the largest of ${packages.length} packages, with ${bytes} in all. --json lists each.`)
   }

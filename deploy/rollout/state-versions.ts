@@ -82,19 +82,13 @@ function entityReplicasUnder(tops: readonly MemberSnapshot[], actors: readonly M
   return [...found].filter(({ modules, groups }) => modules.some((kind) => groups.includes(groupOfKind(kind))))
 }
 
-async function askStateVersions(
-  mesh: MeshAccess,
-  actors: readonly MemberSnapshot[],
-): Promise<StateVersions | undefined> {
+async function askStateVersions(mesh: MeshAccess, actors: readonly MemberSnapshot[]): Promise<StateVersions> {
   const answers = await askAll(
     actors,
     async (actor) => readEntities(await readVitals(mesh.portal(actor), { brief: true })),
     STATE_VERSIONS_MS,
   )
-  const byKind = new Map<string, number>()
-  for (const { kind, stateVersion } of allValues(answers).flat()) {
-    if (stateVersion === undefined) return undefined
-    byKind.set(kind, stateVersion)
-  }
+  const entities = allValues(answers).flat()
+  const byKind = new Map(entities.map(({ kind, stateVersion }) => [kind, stateVersion]))
   return [...byKind].toSorted(([a], [b]) => (a < b ? -1 : 1))
 }
