@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process'
-import { EventEmitter, once } from 'node:events'
+import { addAbortListener, EventEmitter, once } from 'node:events'
 import { currentSignal, sleep } from '../../index.ts'
 import { raceTasks } from '../../node/async/race-tasks.ts'
 import { bundleOptions } from '../kit/bundle-options.ts'
@@ -68,9 +68,8 @@ async function runHost(args: readonly string[], onUp: () => void): Promise<void>
   child.stderr!.setEncoding('utf8').on('data', (text: string) => {
     stderr = (stderr + text).slice(-MAX_KEPT_OUTPUT)
   })
-  const kill = (): void => void child.kill('SIGKILL')
-  signal.addEventListener('abort', kill)
-  await once(child, 'close').finally(() => signal.removeEventListener('abort', kill))
+  using _killer = addAbortListener(signal, () => child.kill('SIGKILL'))
+  await once(child, 'close')
   signal.throwIfAborted()
   if (wasUp) return
   const how = child.signalCode ?? `code ${child.exitCode}`

@@ -29,7 +29,7 @@ const lookups = new Map<string, ReturnType<Resolve>>()
 
 const bySystem: Resolve = async (name, family) => {
   const key = `${name} ${family}`
-  const running = lookups.get(key) ?? lookup(name, { all: true, family }).finally(() => lookups.delete(key))
-  lookups.set(key, running)
-  return await running
+  return await lookups.getOrInsertComputed(key, () =>
+    lookup(name, { all: true, family }).finally(() => lookups.delete(key)),
+  )
 }

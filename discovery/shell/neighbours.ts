@@ -193,14 +193,10 @@ export class Neighbours {
 
   /** Adds the stream to the peer's set and returns the set. */
   #join(stream: FrameStream, peer: string): Set<FrameStream> {
-    const streams = this.#streams.get(peer) ?? new Set()
+    const streams = this.#streams.getOrInsert(peer, new Set())
     streams.add(stream)
-    if (streams.size > 1) {
-      this.#events.onStream(peer)
-      return streams
-    }
-    this.#streams.set(peer, streams)
-    this.#events.onConnected(peer)
+    if (streams.size > 1) this.#events.onStream(peer)
+    else this.#events.onConnected(peer)
     return streams
   }
 }

@@ -140,6 +140,6 @@ async function openModule(url: string): Promise<Store> {
   if (typeof store?.location !== 'string') missing.push('a location')
   if (missing.length === 0) return store as Store
   // It may hold connections, which would keep the program running.
-  await Promise.allSettled([(async () => await store?.[Symbol.asyncDispose]?.())()])
+  await Promise.allSettled([Promise.try(() => store?.[Symbol.asyncDispose]?.())])
   throw new StoreFailed(`${module} did not return a Store: give it ${missing.join(', ')}`)
 }

@@ -64,11 +64,10 @@ function declarationOf({ meta, functions }: Kind, name: string): string {
     .at(-1)!
   const fn = functions.get(name)
   if (fn === undefined) return file
-  if (!declarations.has(fn)) {
+  return declarations.getOrInsertComputed(fn, () => {
     const line = findLine(readLines(meta.url), fn.name || name)
-    declarations.set(fn, line === 0 ? file : `${file}:${line}`)
-  }
-  return declarations.get(fn)!
+    return line === 0 ? file : `${file}:${line}`
+  })
 }
 
 /** Counts from 1. Returns 0 if no line has the name. */

@@ -63,12 +63,11 @@ export class TaskQueue<Task extends Queued<Task>> {
   }
 
   #levelOf({ priority }: Task): Level<Task> {
-    return this.#levels.get(priority) ?? this.#addLevel(priority)
+    return this.#levels.getOrInsertComputed(priority, () => this.#addLevel(priority))
   }
 
   #addLevel(priority: number): Level<Task> {
     const level = { priority, first: undefined, last: undefined, heapIndex: this.#heap.length }
-    this.#levels.set(priority, level)
     this.#heap.push(level)
     this.#siftUp(level)
     return level

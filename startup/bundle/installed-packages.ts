@@ -76,8 +76,7 @@ export function findPackage(from: string, name: string): string | undefined {
 }
 
 function realPath(path: string): string | undefined {
-  if (!realPaths.has(path)) realPaths.set(path, existsSync(path) ? realpathSync.native(path) : undefined)
-  return realPaths.get(path)
+  return realPaths.getOrInsertComputed(path, () => (existsSync(path) ? realpathSync.native(path) : undefined))
 }
 
 export function versionOf(folder: string): string {

@@ -170,12 +170,10 @@ class Linker {
     const name = /^(@[^/]+\/)?[^/]+/.exec(specifier)![0]
     const folder = findPackage(importer.folder, name)
     if (folder === undefined) throw new Error(`${name} is not in node_modules`)
-    if (!this.packages.has(folder)) {
+    const found = this.packages.getOrInsertComputed(folder, () => {
       const files = { 'package.json': checksumOf(`${folder}/package.json`)! }
-      const index = this.packages.size
-      this.packages.set(folder, { name, version: versionOf(folder), imports: [], files, index, folder })
-    }
-    const found = this.packages.get(folder)!
+      return { name, version: versionOf(folder), imports: [], files, index: this.packages.size, folder }
+    })
     if (!importer.imports.includes(found.index)) importer.imports.push(found.index)
     return found
   }

@@ -1,5 +1,5 @@
 // The connections of one actor to PostgreSQL. `pg.Pool` would replace a connection whose statement still runs.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { TLSSocket } from 'node:tls'
 import { areaLog } from '../../../node/actor/log.ts'
 import { Condition } from '../../../node/async/condition.ts'
@@ -187,9 +187,7 @@ class ConnectionPool implements Pool {
 
   /** A name means the same text in every process and release, so that no session can run the wrong statement. */
   #nameOf(text: string): string {
-    if (!this.#names.has(text))
-      this.#names.set(text, `greenroom_${createHash('sha256').update(text).digest('base64url')}`)
-    return this.#names.get(text)!
+    return this.#names.getOrInsertComputed(text, () => `greenroom_${hash('sha256', text, 'base64url')}`)
   }
 
   async #runOnAny<Row>(

@@ -213,11 +213,10 @@ export class OwnTrees {
   }
 
   #entry(path: string): string {
-    if (!this.#entries.has(path)) {
+    return this.#entries.getOrInsertComputed(path, () => {
       if (!isFile(path)) throw new InvalidArgument(`${path} cannot be shipped: there is no such file`)
-      this.#entries.set(path, realpathSync.native(path))
-    }
-    return this.#entries.get(path)!
+      return realpathSync.native(path)
+    })
   }
 
   /** The file at a path, and the links that lead to it. */

@@ -125,17 +125,15 @@ export class Project {
   }
 
   #once(key: string, scan: () => Promise<ProjectVersion>): Promise<ProjectVersion> {
-    let version = this.#versions.get(key)
-    if (version === undefined) {
-      version = this.#lastScan
+    return this.#versions.getOrInsertComputed(key, () => {
+      const version = this.#lastScan
         .then(() => this.#closed.signal.throwIfAborted())
         .then(scan)
         .catch(explain)
-      this.#versions.set(key, version)
       // A failure is not kept, so that installing a missing build helps a running program too.
       this.#lastScan = version.catch(() => this.#versions.delete(key))
-    }
-    return version
+      return version
+    })
   }
 
   /** Ends running scans and frees the snapshot. */

@@ -51,8 +51,7 @@ export class PeerRecord {
 
   /** Joins the running attempt of a kind, or starts one. */
   share<Kind extends keyof Results>(kind: Kind, start: () => Promise<Results[Kind]>): Promise<Results[Kind]> {
-    const attempt = this.running.get(kind) ?? start().finally(() => this.running.delete(kind))
-    this.running.set(kind, attempt)
+    const attempt = this.running.getOrInsertComputed(kind, () => start().finally(() => this.running.delete(kind)))
     return attempt as Promise<Results[Kind]>
   }
 }
