@@ -1,8 +1,7 @@
-// The work of fixtures/depot.ts passes between this build and the last release.
+// The work of fixtures/depot.ts returns to the last release, or is shared with it. test/stored has the upgrade.
 import { describe, expect, test } from 'vitest'
 import { run, sleep, waitForActor } from '../../../index.ts'
-import { checkout, INSTALL_MS } from '../../support/installed.ts'
-import { lastReleaseBuild } from '../../support/last-release.ts'
+import { INSTALL_MS } from '../../support/installed.ts'
 import { expectWithinAtOnce, expectWorkGoesOn, keysOf, leaveOpenWork, TENANTS } from './depot-laws.ts'
 import { AT_ONCE, jobs, letters, LETTERS_PER_MINUTE, MESH, startJobs, startLetters } from './fixtures/depot.ts'
 import { type Builds, type Database, LAST_BUILD, THIS_BUILD } from './released-builds.ts'
@@ -13,8 +12,7 @@ const FIXTURE = new URL('fixtures/depot.ts', import.meta.url)
 /** The two databases differ in how a replica stops, and in which build comes first. */
 export function describeDepotOn(database: Database, builds: Builds): void {
   describe('open runs, queued jobs and fields', { timeout: INSTALL_MS }, () => {
-    testHandOvers(database, builds)
-    if (database === 'SQLite') testExport(builds)
+    testReturn(database, builds)
   })
   describe('a mixed mesh', { timeout: INSTALL_MS }, () => {
     testSharing(database, builds)
@@ -23,33 +21,15 @@ export function describeDepotOn(database: Database, builds: Builds): void {
   })
 }
 
-function testHandOvers(database: Database, { folder, newStore, startReplica }: Builds): void {
-  test.for([
-    [LAST_BUILD, database, database === 'SQLite' ? 'SIGKILL' : 'SIGTERM', THIS_BUILD],
-    [THIS_BUILD, database, database === 'SQLite' ? 'SIGTERM' : 'SIGKILL', LAST_BUILD],
-  ] as const)('that %s has left in %s at %s go on in %s', async ([writer, , signal, reader], context) => {
+function testReturn(database: Database, { folder, newStore, startReplica }: Builds): void {
+  const signal = database === 'SQLite' ? 'SIGTERM' : 'SIGKILL'
+  test(`that this build has left in ${database} at ${signal} go on in the last release`, async (context) => {
     const store = await newStore(database, context)
     await run(async () => {
-      await using first = await startReplica('first', writer, store, FIXTURE)
+      await using first = await startReplica('first', THIS_BUILD, store, FIXTURE)
       const left = await leaveOpenWork(folder.path)
       await first.stop(signal)
-      await using _second = await startReplica('second', reader, store, FIXTURE)
-      await expectWorkGoesOn(folder.path, left)
-    }, MESH)
-  })
-}
-
-function testExport({ folder, newStore, startReplica, runCommand }: Builds): void {
-  test('that the release has exported go on in this build', async (context) => {
-    const store = await newStore('SQLite', context)
-    const imported = await newStore('PostgreSQL', context)
-    await run(async () => {
-      await using first = await startReplica('first', LAST_BUILD, store, FIXTURE)
-      const left = await leaveOpenWork(folder.path)
-      await first.stop('SIGTERM')
-      await runCommand(await lastReleaseBuild(), 'entities', 'export', 'all.jsonl', '--store', store)
-      await runCommand(checkout, 'entities', 'import', 'all.jsonl', '--store', imported)
-      await using _second = await startReplica('second', THIS_BUILD, imported, FIXTURE)
+      await using _second = await startReplica('second', LAST_BUILD, store, FIXTURE)
       await expectWorkGoesOn(folder.path, left)
     }, MESH)
   })

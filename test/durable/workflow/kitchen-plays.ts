@@ -1,4 +1,4 @@
-// The work of fixtures/kitchen.ts passes between this build and the last release.
+// The work of fixtures/kitchen.ts returns to the last release, or is shared with it. test/stored has the upgrade.
 import { fileURLToPath } from 'node:url'
 import pg from 'pg'
 import { describe, expect, test, type TestContext, vi } from 'vitest'
@@ -15,7 +15,7 @@ const FIXTURE = new URL('fixtures/kitchen.ts', import.meta.url)
 /** Only PostgreSQL has the requests of transactions, and `once`. */
 export function describeKitchenOn(database: Database, builds: Builds): void {
   describe('groups, restarts, pauses, delayed starts, requests and once', { timeout: INSTALL_MS }, () => {
-    testHandOvers(database, builds)
+    testReturn(database, builds)
     testSharing(database, builds)
   })
 }
@@ -44,20 +44,18 @@ export function describeKitchenExports(builds: Builds): void {
   )
 }
 
-function testHandOvers(database: Database, builds: Builds): void {
-  test.for([
-    [LAST_BUILD, database, database === 'SQLite' ? 'SIGTERM' : 'SIGKILL', THIS_BUILD],
-    [THIS_BUILD, database, database === 'SQLite' ? 'SIGKILL' : 'SIGTERM', LAST_BUILD],
-  ] as const)('that %s has left in %s at %s go on in %s', async ([writer, , signal, reader], context) => {
+function testReturn(database: Database, builds: Builds): void {
+  const signal = database === 'SQLite' ? 'SIGKILL' : 'SIGTERM'
+  test(`that this build has left in ${database} at ${signal} go on in the last release`, async (context) => {
     await using kitchen = await newKitchen(database, builds, context)
     const { store } = kitchen
     await run(async () => {
-      await using first = await builds.startReplica('first', writer, store, FIXTURE)
+      await using first = await builds.startReplica('first', THIS_BUILD, store, FIXTURE)
       const resting = await leaveOpenWork(kitchen)
       await first.stop(signal)
-      await runClient(writer, store, builds)
+      await runClient(THIS_BUILD, store, builds)
       await expectRequestsWait(kitchen)
-      await using _second = await builds.startReplica('second', reader, store, FIXTURE)
+      await using _second = await builds.startReplica('second', LAST_BUILD, store, FIXTURE)
       await expectWorkGoesOn(kitchen, resting)
     }, MESH)
   })

@@ -38,7 +38,7 @@ export function useBuilds() {
   async function startFixture(name: string, build: Build, store: string, fixture: URL): Promise<Program> {
     const args = [name, store, folder.path]
     if (build === THIS_BUILD) return await startProgram(fixture, { args, nodeArgs: WITHOUT_AUDITS })
-    const file = await lastReleaseFixture(fixture, ['witness.ts', 'programs.ts'])
+    const file = await lastReleaseFixture(fixture, ['witness.ts'])
     return await startProgram(file, { args, fromModules: true, env: { GREENROOM_QUEUE_AUDITS: 'off' } })
   }
 
