@@ -4,7 +4,7 @@
 // outer call can run first on an old replica and then again on a new one. If the new replica derived another id, it would
 // miss the receipt, and the nested call would commit twice. Users also pass the id to other systems as an idempotency key.
 //
-// If a change to the codec fails this test, keep the old encoding for `Turn.idOf`. Do not update the ids.
+// If a change to the codec fails this test, keep the old encoding for `Invocation.idOf`. Do not update the ids.
 import { describe, expect, test } from 'vitest'
 import { type Entity, entity, type Self } from '../../index.ts'
 import { openTestMesh } from '../../testing/index.ts'

@@ -14,7 +14,6 @@ import { firewalledHosts, freeze, GRACE_MS, PORT, type Root, startRoot } from '.
 vi.setConfig({ testTimeout: deadline(400_000) })
 
 const reason = whyNoNetwork()
-// The servers may run a released build, which knows only this name.
 const PATIENT = { graceMs: GRACE_MS }
 const HOUR_MS = 3_600_000
 /** Longer than it takes to find any dead connection. */
@@ -27,9 +26,9 @@ interface Tree {
 }
 
 /** The client's child `near` has a direct connection to the server's child `far`. Only the server has an open port. */
-async function startTrees(machines: Machines, serverBuild?: string): Promise<Tree> {
+async function startTrees(machines: Machines): Promise<Tree> {
   const [one, two] = machines.hosts as [Host, Host]
-  const server = await startRoot(machines, one, { name: 'server', listen: [`:${PORT}`], profile: 'wan' }, serverBuild)
+  const server = await startRoot(machines, one, { name: 'server', listen: [`:${PORT}`], profile: 'wan' })
   const client = await startRoot(machines, two, { name: 'client', join: [`${one.address}:${PORT}`], profile: 'wan' })
   const farPid = await server.spawn('server', 'far', PATIENT)
   await client.spawn('client', 'near', PATIENT)

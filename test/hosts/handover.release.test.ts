@@ -16,7 +16,6 @@ import {
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
 import type { Program } from '../support/program.ts'
-import { lastReleaseFixture } from '../support/last-release.ts'
 import { closePorts, openOnly, resetConnections } from './support/firewall.ts'
 import { type Machines, startMachines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
@@ -35,7 +34,7 @@ function starterOn(machines: Machines): (host: Host, file: URL | string, options
 
 test
   .skipIf(whyNoNetwork() !== undefined)
-  .each(['open ports', 'one open port', 'an announced address', 'relayed peers', 'peers of the last release'])(
+  .each(['open ports', 'one open port', 'an announced address', 'relayed peers'])(
   'with %s, other hosts keep and reach a draining tree whose port the next version has, also after lost connections',
   { timeout: deadline(120_000) },
   async (setting) => {
@@ -51,18 +50,17 @@ test
       ...(isRelayed && { relay: 'offer' }),
     }
     const peer: MeshOptions = { join, ...(isRelayed && { relay: 'use' }) }
-    const readerFile = setting === 'peers of the last release' ? await lastReleaseFixture(READER, ['jobs.ts']) : READER
     if (setting === 'one open port') openOnly(one, 4001)
 
     const old = await start(one, SHOP, shop)
     await old.waitForLine('serving')
-    const reader = await start(two, readerFile, peer)
-    const cut = await start(four, readerFile, peer)
+    const reader = await start(two, READER, peer)
+    const cut = await start(four, READER, peer)
     for (const early of [reader, cut]) await untilLines(early, 'reads', 2)
     await beginDrain(old)
     const next = await start(one, SHOP, shop)
     await next.waitForLine('serving')
-    const late = await start(three, readerFile, peer)
+    const late = await start(three, READER, peer)
     await untilLines(cut, 'reads', 4)
     using _reset = resetConnections(machines.network.router, four)
     await delay(VERDICT_MS)

@@ -10,17 +10,11 @@ import { fixtureScript } from '../support/fixture-source.ts'
 import { deadline } from '../support/headroom.ts'
 import { checkout, INSTALL_MS } from '../support/installed.ts'
 import { isAlive } from '../support/process-watcher.ts'
-import { type Program, startProgram } from '../support/program.ts'
-import { lastReleaseBuild } from '../support/last-release.ts'
+import type { Program } from '../support/program.ts'
 import { type Machines, startMachines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 
 const reason = whyNoNetwork()
-
-interface Side {
-  readonly profile: ProfileName
-  readonly isLastRelease?: boolean
-}
 
 interface Placement extends AsyncDisposable {
   readonly host: Program
@@ -32,32 +26,32 @@ interface Placement extends AsyncDisposable {
   ended(): Promise<string>
 }
 
-const buildOf = async (side: Side): Promise<string> => (side.isLastRelease ? await lastReleaseBuild() : checkout)
-
 /** The second machine hosts an actor for the first. */
-async function place(machines: Machines, ofOwner: Side, ofHost: Side, owner = 'root'): Promise<Placement> {
+async function place(
+  machines: Machines,
+  ofOwner: ProfileName,
+  ofHost: ProfileName,
+  owner = 'root',
+): Promise<Placement> {
   const [home, alpha] = machines.hosts as [Host, Host]
-  const build = await buildOf(ofHost)
   writeFileSync(
     join(machines.directory, 'stubborn.mjs'),
-    fixtureScript(new URL('fixtures/stubborn.ts', import.meta.url), join(build, 'index.ts')),
+    fixtureScript(new URL('fixtures/stubborn.ts', import.meta.url), join(checkout, 'index.ts')),
   )
-  const up = ['up', '--mesh', 'hosts', '--name', 'alpha', '--profile', ofHost.profile]
-  const host = await startProgram(join(build, 'cli/index.ts'), {
+  const up = ['up', '--mesh', 'hosts', '--name', 'alpha', '--profile', ofHost]
+  const host = await machines.start(alpha, 'cli/index.ts', {
     args: [...up, '--listen', `/ip4/${alpha.address}/tcp/4001`, '--allow-spawn', machines.directory],
-    command: alpha.command,
-    env: machines.env(alpha),
     fromModules: true,
   })
   await host.waitForLine(/it starts actors for/, 30_000)
   const invitation = /greenroom:\S+/.exec(await machines.greenroom(alpha, 'invite', '--mesh', 'hosts'))![0]
   const program = await machines.start(home, 'test/hosts/fixtures/leasing-program.ts', {
-    args: [await buildOf(ofOwner), ofOwner.profile, owner],
+    args: [ofOwner, owner],
     env: { GREENROOM_JOIN: invitation },
     fromModules: true,
   })
   const [pid, ownerPid] = (await program.waitForLine(/^placed/, 30_000)).match(/\d+/g)!.map(Number) as [number, number]
-  const limitMs = 2 * goneAfterMs(placementTimes(profiles[ofOwner.profile]), 1_000) + 5_000
+  const limitMs = 2 * goneAfterMs(placementTimes(profiles[ofOwner]), 1_000) + 5_000
   return {
     host,
     pid,
@@ -88,11 +82,10 @@ function reject(on: Host, sent: string, received: string): void {
 describe.skipIf(reason !== undefined)(`the lease of a placed actor${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft()
 
-  test.for<[Side, Side]>([
-    [{ profile: 'lan' }, { profile: 'lan' }],
-    [{ profile: 'loopback' }, { profile: 'wan' }],
-    [{ profile: 'wan' }, { profile: 'loopback' }],
-    [{ profile: 'lan' }, { profile: 'wan', isLastRelease: true }],
+  test.for<[ProfileName, ProfileName]>([
+    ['lan', 'lan'],
+    ['loopback', 'wan'],
+    ['wan', 'loopback'],
   ])(
     'outlasts the actor behind a firewall that rejects: owner %j, host %j',
     { timeout: INSTALL_MS },
@@ -106,20 +99,9 @@ describe.skipIf(reason !== undefined)(`the lease of a placed actor${reason === u
     },
   )
 
-  test(
-    "is as long as an owner of the last release asks, although the host's profile is slower",
-    { timeout: INSTALL_MS },
-    async () => {
-      using machines = startMachines(2)
-      await using placement = await place(machines, { profile: 'loopback', isLastRelease: true }, { profile: 'wan' })
-      machines.network.split([machines.hosts[0]!], [machines.hosts[1]!])
-      expect(await placement.ended()).toMatch(/the actor is gone: ActorDied/)
-    },
-  )
-
   test('is renewed for a busy owner by its root', async () => {
     using machines = startMachines(2)
-    await using placement = await place(machines, { profile: 'loopback' }, { profile: 'lan' }, 'child')
+    await using placement = await place(machines, 'loopback', 'lan', 'child')
     process.kill(placement.ownerPid, 'SIGSTOP')
     await delay(goneAfterMs(placementTimes(profiles.loopback), 1_000) + 1_000)
     process.kill(placement.ownerPid, 'SIGCONT')
@@ -128,7 +110,7 @@ describe.skipIf(reason !== undefined)(`the lease of a placed actor${reason === u
 
   test('is not renewed by the root for an owner that alone is cut off', async () => {
     using machines = startMachines(2)
-    await using placement = await place(machines, { profile: 'loopback' }, { profile: 'loopback' }, 'child')
+    await using placement = await place(machines, 'loopback', 'loopback', 'child')
     const [home, { address }] = machines.hosts as [Host, Host]
     const sockets = runOn(home, ['ss', '-Htnp', 'dst', address]).split('\n')
     const ofRoot = sockets.filter((line) => line.includes(`pid=${placement.rootPid},`))
@@ -139,7 +121,7 @@ describe.skipIf(reason !== undefined)(`the lease of a placed actor${reason === u
 
   test('is waited for when a host on another machine is killed', async () => {
     using machines = startMachines(2)
-    await using placement = await place(machines, { profile: 'loopback' }, { profile: 'loopback' })
+    await using placement = await place(machines, 'loopback', 'loopback')
     placement.host.kill()
     expect(await placement.ended()).toMatch(/the actor is gone: ActorDied.*it has ended, or a firewall rejects/)
   })

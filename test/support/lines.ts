@@ -1,6 +1,6 @@
 // Lines of the command that many tests wait for. Rewording one changes only this file.
 
-/** `up` has joined its mesh. Released builds print it too. */
+/** `up` has joined its mesh. */
 export const ROOT_IS_UP = 'is up'
 
 /** `up` accepts actors of other members. */

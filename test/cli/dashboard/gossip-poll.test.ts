@@ -32,7 +32,7 @@ test('a page gets the connections of real roots, and the hop that brought a chan
   expect(hops).toContainEqual(expect.objectContaining({ from: gamma, hopsBefore: 0 }))
 })
 
-test('roots are asked only for a page that draws gossip, and silent or older ones keep their connections', async () => {
+test('roots are asked only for a page that draws gossip, and silent ones keep their connections', async () => {
   const mesh = new LargeMesh(4, 2)
   mesh.failures.set(idOf('host-4'), new Error('unreachable'))
   await using dashboard = await serveDashboard(':0', { ...options, connect: mesh.connect })

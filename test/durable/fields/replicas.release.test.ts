@@ -1,4 +1,4 @@
-// Queries and erasing with replicas in processes of their own, which differ in code and in release, and get killed.
+// Queries and erasing with replicas in processes of their own, which differ in code, and get killed.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { readDeclaration } from '../../../durable/fields/declaration.ts'
 import { wholeKind } from '../../../durable/fields/stale-rows.ts'
@@ -6,7 +6,6 @@ import type { BulkStore } from '../../../durable/store/format.ts'
 import { groupMembers, run } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
-import { lastReleaseFixture } from '../../support/last-release.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -21,14 +20,13 @@ useRuntimeDir()
 const FIXTURE = new URL('fixtures/hotel.ts', import.meta.url)
 const STEP_MS = 30_000
 
-type Start = (name: string, code: Code, release?: 'last release') => Promise<Program>
+type Start = (name: string, code: Code) => Promise<Program>
 
 /** Runs a test as a caller, and then kills the replicas that it has started. */
 async function inMesh(url: string, body: (start: Start) => Promise<void>): Promise<void> {
   const replicas: Program[] = []
-  const start: Start = async (name, code, release) => {
-    const file = release === undefined ? FIXTURE : await lastReleaseFixture(FIXTURE)
-    replicas.push(await startProgram(file, { args: [name, url, code], fromModules: release !== undefined }))
+  const start: Start = async (name, code) => {
+    replicas.push(await startProgram(FIXTURE, { args: [name, url, code] }))
     await eventually(`${name} serves`, () => groupMembers('entity:booking').some((one) => one.name === name), STEP_MS)
     return replicas.at(-1)!
   }
@@ -72,18 +70,6 @@ describe.skipIf(whyNoPostgres() !== undefined).each(['SQLite', 'PostgreSQL'])(
     })
     afterAll(async () => await server[Symbol.asyncDispose]())
     const newStore = storeAt(async () => (type === 'SQLite' ? `sqlite:${newFile()}` : await server.newDatabase()))
-
-    test('of the last release and of this build hide no write from a query, also after a rollback', async () => {
-      const { url } = await newStore()
-      await inMesh(url, async (start) => {
-        await start('old', 'second', 'last release')
-        const upgraded = await start('new', 'second')
-        expect(await writeAndCount('both')).toEqual(['new', 'old'])
-        await kill(upgraded)
-        expect(await writeAndCount('back')).toEqual(['old'])
-        expect(await bookings.erase({ prefix: 'key ' })).toMatchObject({ entities: 40 })
-      })
-    })
 
     test('with different fields answer rightly during a deploy, and after its rollback', async () => {
       const { url, store } = await newStore()

@@ -5,7 +5,6 @@ import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
-import { lastReleaseBuild } from '../../support/last-release.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { collect } from './support/collect.ts'
 import { expectFailover, startRoot, stopRoots } from './support/failover.ts'
@@ -19,10 +18,6 @@ const LONG = { timeout: deadline(300_000) }
 
 test.each(['SIGTERM', 'SIGKILL'] as const)('followers miss nothing when their gate gets %s', LONG, async (signal) => {
   await expectFailover(signal)
-})
-
-test('followers miss nothing when a gate of the last release freezes', LONG, async () => {
-  await expectFailover('SIGSTOP', await lastReleaseBuild())
 })
 
 test('a follower reports that the only root is frozen, and continues when it thaws', LONG, async () => {

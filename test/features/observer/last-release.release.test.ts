@@ -7,7 +7,7 @@ import { deadline } from '../../support/headroom.ts'
 import { lastReleaseBuild, lastReleaseFixture } from '../../support/last-release.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { startRoot, stopRoots } from './support/failover.ts'
+import { PLAIN_ROOT, startRoot, stopRoots } from './support/failover.ts'
 
 useRuntimeDir()
 expectNothingLeft()
@@ -48,7 +48,7 @@ test.each(['ours', 'theirs'])(
   "both builds print the drain of '%s', which the other root has kept",
   LONG,
   async (name) => {
-    await using theirs = await startRoot('theirs', await lastReleaseBuild())
+    await using theirs = await startRoot('theirs', await lastReleaseFixture(PLAIN_ROOT))
     await using ours = await startRoot('ours')
     await ourCommand('drain', name)
     await (name === 'ours' ? ours : theirs).waitForExit()

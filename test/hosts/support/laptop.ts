@@ -1,7 +1,6 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
 import { expect } from 'vitest'
 import type { MeshOptions } from '../../../index.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -21,7 +20,7 @@ export async function profileOn(machines: Machines, host: Host, options: MeshOpt
   return profile
 }
 
-/** Leaves a host's files as a release up to 0.3.0 writes them. */
+/** Leaves a host's files without the mesh's profile, as the first releases have stored them. */
 export function forgetProfile(machines: Machines, host: Host): void {
   rmSync(join(machines.env(host)['XDG_STATE_HOME']!, 'greenroom', 'routes.kept', 'profile'))
 }
@@ -39,10 +38,9 @@ export async function expectWorkerOutlastsHiccup(machines: Machines, profile: st
   await program.stop()
 }
 
-/** @param build the folder of another build of the library */
-export async function serveEntities(machines: Machines, host: Host, store: string, build?: string): Promise<Program> {
+export async function serveEntities(machines: Machines, host: Host, store: string): Promise<Program> {
   const program = await machines.start(host, 'test/hosts/fixtures/ledger-host.ts', {
-    env: { GREENROOM_STORE: store, LIBRARY_URL: build && pathToFileURL(`${build}/index.ts`).href },
+    env: { GREENROOM_STORE: store },
   })
   await program.waitForLine('ready', 20_000)
   return program

@@ -11,11 +11,10 @@ export async function joinWithChild(
   host: Host,
   inviter: Host,
   options: MeshOptions & { name: string },
-  build?: string,
 ): Promise<Root> {
   const join = await machines.greenroom(inviter, 'invite', ...mesh)
-  const root = await startRoot(machines, host, { join, ...options }, build)
-  await root.spawn(options.name, `${options.name}-child`, build === undefined ? { graceMs: GRACE_MS } : {})
+  const root = await startRoot(machines, host, { join, ...options })
+  await root.spawn(options.name, `${options.name}-child`, { graceMs: GRACE_MS })
   return root
 }
 

@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto'
-import { pathToFileURL } from 'node:url'
 import { expect } from 'vitest'
 import type { MeshOptions } from '../../../index.ts'
 import { ROOT_IS_UP } from '../../support/lines.ts'
@@ -44,11 +43,9 @@ export function firewalledHosts(skip: (why: string) => never): Machines {
   return machines
 }
 
-/** @param build the folder of another build of the library */
-export async function startRoot(machines: Machines, host: Host, options: MeshOptions, build?: string): Promise<Root> {
+export async function startRoot(machines: Machines, host: Host, options: MeshOptions): Promise<Root> {
   const program = await machines.start(host, 'test/hosts/fixtures/routes-program.ts', {
     args: [JSON.stringify({ mesh: MESH, ...options })],
-    env: { LIBRARY_URL: build && pathToFileURL(`${build}/index.ts`).href },
   })
   await program.waitForLine('ready', 20_000)
   let sent = 0

@@ -4,11 +4,11 @@ import { eventually } from '../../../support/eventually.ts'
 import { type Program, startProgram } from '../../../support/program.ts'
 import { collect, countOf } from './collect.ts'
 
-/** @param build the folder of the sources that it runs; default this build */
-export async function startRoot(name: string, build?: string): Promise<Program> {
-  const root = await startProgram(new URL('../../../nursery/fixtures/plain-root.ts', import.meta.url), {
-    args: [name, ...(build === undefined ? [] : [build])],
-  })
+export const PLAIN_ROOT = new URL('../../../nursery/fixtures/plain-root.ts', import.meta.url)
+
+/** @param file a copy of {@link PLAIN_ROOT} for another build */
+export async function startRoot(name: string, file: URL | string = PLAIN_ROOT): Promise<Program> {
+  const root = await startProgram(file, { args: [name] })
   await root.waitForLine('is ready', 20_000)
   return root
 }
@@ -19,10 +19,10 @@ export async function stopRoots(...roots: readonly Program[]): Promise<void> {
 }
 
 /** Signals the gate, which is the arbiter, while another root joins. Followers must see all of it, and each event once. */
-export async function expectFailover(signal: NodeJS.Signals, build?: string): Promise<void> {
-  await using first = await startRoot('first', build)
-  await using second = await startRoot('second', build)
-  await using third = await startRoot('third', build)
+export async function expectFailover(signal: NodeJS.Signals): Promise<void> {
+  await using first = await startRoot('first')
+  await using second = await startRoot('second')
+  await using third = await startRoot('third')
   await using observer = await observeMesh({ mesh: 'studio' })
   await eventually('all have joined', async () => (await observer.members()).length === 3)
   const gate = { first, second, third }[observer.via.name]!
@@ -34,7 +34,7 @@ export async function expectFailover(signal: NodeJS.Signals, build?: string): Pr
   await lines.until('it follows logs', (all) => all.length >= 3)
   const signalledAt = Date.now()
   gate.kill(signal)
-  await using late = await startRoot('late', build)
+  await using late = await startRoot('late')
 
   const since = (): typeof events.all => events.all.filter(({ at }) => at >= signalledAt)
   await events.until(
