@@ -50,7 +50,7 @@ function judgeOverdue(kind: string, shares: readonly Share[]): Finding[] {
   const remedy =
     "a slow function, its 'limits' or a backlog holds it up: lower that function's timeoutMs in 'retries', spread the work over more keys, or add replicas"
   return shares.filter(isOverdue).map((share) => {
-    const { replica, timerDelayMs, waitingTimers = 1 } = share
+    const { replica, timerDelayMs, waitingTimers } = share
     const [held] = heldKeyLines(share)
     const what = `'${kind}' has ${showWork(waitingTimers, 'waiting')} at ${replica}`
     return warning(
@@ -93,6 +93,6 @@ function showWork(count: number, state: string): string {
 }
 
 function exampleOf(shares: readonly Share[], wantsParked: boolean): string {
-  const failure = shares.flatMap(({ failures }) => failures).find(({ isParked = false }) => isParked === wantsParked)
+  const failure = shares.flatMap(({ failures }) => failures).find(({ isParked }) => isParked === wantsParked)
   return failure === undefined ? '' : ` (${showFailure(failure)})`
 }

@@ -363,8 +363,8 @@ export class EntityClient {
   ): Promise<Result> {
     const { router } = replicas
     const outcome = scope.run(() => replica.portal[CALL_BY_ID](functionId, args))
-    return router.follow(replica, replicas.whileAnswering(replica, outcome), async (error) => {
-      await scope.run(async () => await router.fail(replica, refusalKeyOf(functionId, scope), error))
+    return router.follow(replica, replicas.whileAnswering(replica, outcome), (error) => {
+      router.fail(replica, refusalKeyOf(functionId, scope), error)
       throw error
     }) as Promise<Result>
   }

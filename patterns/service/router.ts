@@ -75,7 +75,7 @@ export class Router {
   }
 
   /** Follows a call to a member from {@link chooseNow}. `onError` must call {@link fail}. */
-  follow(member: Member, outcome: Promise<unknown>, onError: (error: unknown) => Promise<unknown>): Promise<unknown> {
+  follow(member: Member, outcome: Promise<unknown>, onError: (error: unknown) => unknown): Promise<unknown> {
     member.running += 1
     member.onResult ??= this.#succeed.bind(this, member)
     return member.time(outcome).then(member.onResult, onError)

@@ -179,6 +179,8 @@ describe('the bounds of the command', () => {
     const at = (uptimeMs: number): ActorVitals =>
       ({
         stats: { since: 0, uptimeMs, served: { latency: { buckets: [] } }, made: {}, bytes: {}, streams: {} },
+        patterns: [],
+        traffic: [],
       }) as unknown as ActorVitals
     expect(ratesBetween(at(0), at(MIN_RATE_MS - 1))).toBeUndefined()
     expect(ratesBetween(at(0), at(MIN_RATE_MS))).toMatchObject({ overMs: MIN_RATE_MS })

@@ -56,6 +56,8 @@ function vitals(uptimeMs: number, calls: number): ActorVitals {
     discovery: { joined: true, stretch: 1, heard: 1, actors: 3, links: 1 },
     children: { running: 1, starting: 0, restarting: 0, restarts: 2 },
     connections: [],
+    patterns: [],
+    traffic: [],
     streams: [{ ...stream, itemsSent: 77, itemsReceived: 0, credit: { items: 0, bytes: 1_024 }, queued: 5 }],
     stats: {
       since: 0,

@@ -144,6 +144,7 @@ test('an instance that leaves sends idle pages away at once, and others when the
 test('a page whose watch takes no differences is told to reload, and gets no value', async () => {
   await using service = await openService(mesh)
   using ada = await service.join('ada')
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with the right `this` below
   const { send } = FrameStream.prototype
   using _page = vi.spyOn(FrameStream.prototype, 'send').mockImplementation(function (this: FrameStream, frame) {
     const isWatch = Array.isArray(frame) && frame[1] === 'room#$watch' && frame[3] === true

@@ -41,7 +41,7 @@ test("calls refuse the option 'timeout', so that none runs without its limit", a
     ),
   )
   await using pages = await openService(mesh)
-  await using page = await pages.join('ada')
+  using page = await pages.join('ada')
   await expectRefusals('timeout', {
     "a page's portal": () => page.portal('frank').with(timeout),
     "a page's entities": () => page.entities('box').with(timeout),
