@@ -441,16 +441,16 @@ export class ServedLane {
   }
 }
 
-/** Answers a lane with a reason, and serves none of its requests. */
+/** Answers a lane's first frame with a reason, and serves nothing. A caller does not read before it has sent that. */
 export function refuseLane(wire: Wire, why: string): void {
   const frames = new FrameStream(wire, {
     maxHeapBytes: MAX_FIELDS_BYTES,
-    onBytes: () => true,
-    onFrame() {},
+    onFrame() {
+      frames.sendControl([REFUSAL, 0, why])
+      frames.close()
+    },
     onClose() {},
   })
-  frames.sendControl([REFUSAL, 0, why])
-  frames.close()
 }
 
 /** Turns a thenable into a promise. A lazy one, such as a query, then begins in the current context. */

@@ -31,7 +31,6 @@ export class Wine {
   readonly #env = {
     PATH: process.env['PATH'],
     HOME: this.#folder,
-    TMPDIR: this.#folder,
     LANG: 'C.UTF-8',
     WINEPREFIX: this.prefix,
     WINEDEBUG: '-all',

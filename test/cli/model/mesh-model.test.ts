@@ -32,7 +32,7 @@ function vitals(uptimeMs: number, calls: number, since = 0): ActorVitals {
     memory: { rssBytes: 1 },
     eventLoop: { utilization: 0, delayMs: null },
   }
-  return { ...process, stats } as unknown as ActorVitals
+  return { ...process, stats, patterns: [], traffic: [] } as unknown as ActorVitals
 }
 
 describe('rates', () => {

@@ -16,6 +16,7 @@ import {
   FAILURE,
   HELLO,
   ITEM,
+  KINSHIP_BACK,
   LANE_PROTOCOL,
   REFUSAL,
   RESULT,
@@ -320,6 +321,8 @@ describe('as the callee', () => {
     stream?: (raw: Stream) => void,
   ): Promise<ReturnType<InProcessActor['rpc']['portal']>> {
     await hostile.handle(LANE_PROTOCOL, (raw) => {
+      // Without this, it would be refused as a release below the floor.
+      raw.addEventListener('message', () => raw.send(framed([KINSHIP_BACK, 0, null, true])), { once: true })
       raw.addEventListener('message', ({ data: bytes }) => {
         for (const [, id] of unframed(bytes.subarray()) as [number, number][])
           if (raw.status === 'open') raw.send(reply(id))

@@ -60,6 +60,7 @@ export const order = {
   metadata: {},
   logLevel: 'error',
   graceMs: 1_000,
+  normalGraceMs: 1_000,
   bootTimeoutMs: 60_000,
   limits: {},
   treeKey: new Uint8Array(32),
