@@ -1,5 +1,6 @@
 import type { ActorVitals, DiscoverySnapshot, MemberSnapshot } from '../../observe.ts'
 import { ROUTE_ADVICE } from '../../node/network/routes/no-route.ts'
+import { releaseTooOld, STOP_OLD_MEMBER } from '../../node/system/release-floor.ts'
 import { showMs, visible, showRef } from '../kit/output/text.ts'
 import { FEATURE_VIEWS } from '../feature-views/features.ts'
 import { type Finding, note, ok, problem, warning } from '../kit/views/finding.ts'
@@ -47,6 +48,7 @@ export function judgeMesh(facts: MeshFacts): Finding[] {
     judgeIsolation(facts),
     ...facts.roots.flatMap(judgeRoot),
     judgeVersions(facts),
+    ...judgeFloor(facts),
     ...judgeSuspicions(facts),
     judgeCounters(facts),
   ].filter((finding) => finding !== undefined)
@@ -213,6 +215,10 @@ function judgeVersions({ roots }: MeshFacts): Finding | undefined {
     `roots run different versions of greenroom: ${shown.join('; ')}`,
     'finish the upgrade, so that all roots run one version',
   )
+}
+
+function judgeFloor({ snapshot: { tooOld = [] } }: MeshFacts): Finding[] {
+  return tooOld.map((root) => problem('versions', releaseTooOld(showRef(root)).message, STOP_OLD_MEMBER))
 }
 
 function judgeSuspicions({ snapshot: { suspicions, counts } }: MeshFacts): Finding[] {

@@ -45,6 +45,9 @@ export function readSnapshot(state: CoreState, request: SnapshotRequest): Discov
   const page = oldest(registry.actors(), limit, after)
   const last = page.records.at(-1)
   const refOf = (id: string): ActorRef => ({ name: registry.stored(id)?.record.name ?? '', id })
+  const lostRoots = lostOf(state, now)
+  // One whose port refuses has probably been stopped, which is the cure.
+  const tooOld = lostRoots.filter(({ id }) => state.tooOld.has(id) && lost.has(id))
   return {
     at,
     mesh,
@@ -68,7 +71,8 @@ export function readSnapshot(state: CoreState, request: SnapshotRequest): Discov
     next: page.more && last !== undefined ? showCursor(last) : null,
     suspicions: firstKeys(liveness.suspicions).map((id) => suspicionOf(state, id, now, refOf)),
     ended: endedOf(state, now, refOf),
-    lost: lostOf(state, now),
+    lost: lostRoots,
+    ...(tooOld.length > 0 ? { tooOld } : {}),
     links: firstKeys(links).map(refOf),
     arrivals: arrivalsOf(state, now, refOf),
     dials: firstKeys(dials).map((id) => dialOf(state, id, now, refOf)),

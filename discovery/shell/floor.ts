@@ -4,7 +4,7 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError, type GreenroomError, showActor } from '../../node/errors/errors.ts'
 import type { Network } from '../../node/network/network.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
-import { releaseTooOld } from '../../node/system/release-floor.ts'
+import { releaseTooOld, STOP_OLD_MEMBER } from '../../node/system/release-floor.ts'
 import { PING } from '../../rpc/builtins.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { compareAge } from '../core/registry/version.ts'
@@ -30,8 +30,8 @@ export class Floor {
   readonly #network: Network
   readonly #shutOut: (record: ActorRecord) => void
   readonly #checks = new Map<string, { readonly inc: number; readonly done: Promise<void> }>()
-  /** Set while this root starts. */
-  #failStart: ((error: GreenroomError) => void) | undefined
+  /** Takes the error that fails a root's start. A check can end before the start waits for it. */
+  #startRefusal: PromiseWithResolvers<GreenroomError> | undefined = Promise.withResolvers()
 
   /** @param shutOut tells the core of a member that is too old */
   constructor(discovery: Discovery, network: Network, shutOut: (record: ActorRecord) => void) {
@@ -52,15 +52,15 @@ export class Floor {
 
   /** Waits for the join, and then briefly for the checks of other roots. @throws GreenroomError `RELEASE_TOO_OLD` */
   async requireOnJoin(joined: Promise<void>): Promise<void> {
-    const { self, root } = this.#discovery
-    if (root !== self.id) return await joined
-    const failed = Promise.withResolvers<never>()
-    this.#failStart = failed.reject
-    try {
-      await Promise.race([failed.promise, joined.then(async () => await this.#checkRoots())])
-    } finally {
-      this.#failStart = undefined
-    }
+    if (!this.#isRoot || this.#startRefusal === undefined) return await joined
+    const checked = joined.then(async () => await this.#checkRoots())
+    const refusal = await Promise.race([this.#startRefusal.promise, checked])
+    if (refusal !== undefined) throw refusal
+    this.#startRefusal = undefined
+  }
+
+  get #isRoot(): boolean {
+    return this.#discovery.root === this.#discovery.self.id
   }
 
   async #checkRoots(): Promise<void> {
@@ -94,8 +94,8 @@ export class Floor {
     const record = registry.stored(peerId)?.record
     if (record === undefined || tooOld.has(peerId)) return
     const error = releaseTooOld(showActor({ name: record.name, id: peerId }))
-    if (this.#failStart !== undefined) return this.#failStart(error)
-    areaLog('discovery').error(error.message)
+    if (this.#isRoot && this.#startRefusal !== undefined) return this.#startRefusal.resolve(error)
+    areaLog('discovery').error(`${error.message}. ${STOP_OLD_MEMBER}`)
     this.#shutOut(record)
     // This ends its running calls. It may connect again, as it must after its upgrade.
     this.#network.drop(peerId, error, 0)

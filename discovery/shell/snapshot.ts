@@ -69,6 +69,8 @@ export interface DiscoverySnapshot {
    * for a guest without the right `see`.
    */
   readonly lost?: readonly ActorRef[]
+  /** The `lost` roots that this one has shut out, because their release is too old. Missing if there are none. */
+  readonly tooOld?: readonly ActorRef[]
   /** Neighbours, sorted by peer id; at most 10,000. */
   readonly links: readonly ActorRef[]
   /**

@@ -6,6 +6,10 @@ const OLDEST_RELEASE = '0.8.0'
 /** The number in this build's records. Raise it when a peer must be able to tell that the wire has changed. */
 export const PROTOCOL = 1
 
+/** What to do about a member that was shut out, which keeps running. */
+export const STOP_OLD_MEMBER =
+  'Stop it until then: it can hold up elections, and break the limits of queues in its store'
+
 /** Whether a version of greenroom, as in its `package.json`, is older than {@link OLDEST_RELEASE}. */
 export function isBelowFloor(version: string): boolean {
   return version.localeCompare(OLDEST_RELEASE, 'en', { numeric: true }) < 0

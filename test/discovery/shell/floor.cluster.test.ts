@@ -1,9 +1,11 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { beforeAll, expect, test } from 'vitest'
+import { beforeAll, expect, test, vi } from 'vitest'
+import { Floor } from '../../../discovery/shell/floor.ts'
 import { currentActor, findActor, invite, joinMesh, type MeshOptions, run, waitForActor } from '../../../index.ts'
 import { discovery } from '../../../observe.ts'
+import { FrameStream } from '../../../rpc/wire/frame-stream.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -76,6 +78,18 @@ test('neither a program nor the command enters a mesh whose root is too old', as
   }
 })
 
+test('a start fails also if its check ends while a feature is still starting', async () => {
+  await using _ = await startUp(oldBuild, 'old')
+  using _slow = vi.spyOn(Floor.prototype, 'requireOnJoin').mockImplementation(async function (this: Floor, joined) {
+    _slow.mockRestore()
+    await joined
+    await eventually('the check has ended', async () => checks.mock.results.length > 0)
+    await this.requireOnJoin(joined)
+  })
+  using checks = vi.spyOn(FrameStream.prototype, 'abort')
+  await expect(run(() => expect.unreachable(), MESH)).rejects.toThrow(TOO_OLD)
+})
+
 test('a root joins the last release, but not while that has accepted an older member', async () => {
   await using _ = await startMember(lastBuild, { name: 'last', listen: ['127.0.0.1:0'] })
   const [answer, invitation] = await run(async () => {
@@ -104,6 +118,14 @@ test('a running root names a member that is too old once, and neither lists nor 
   current.type('last')
   await current.waitForLine('answer: last')
   expect(current.stderr.filter((line) => TOO_OLD.test(line))).toHaveLength(1)
+})
+
+test('doctor names a member that was shut out, and the cure', async () => {
+  await using current = await startUp(checkout, 'current')
+  await using _ = await startMember(oldBuild, { name: 'old' })
+  await current.waitForLine(TOO_OLD)
+  const { code, stdout } = await greenroom('doctor', '--mesh', MESH.mesh)
+  expect({ code, stdout }).toEqual({ code: 1, stdout: expect.stringMatching(/old.* has a greenroom before 0\.8\.0/) })
 })
 
 test('a host that was shut out returns after its upgrade, with the same identity', async () => {
