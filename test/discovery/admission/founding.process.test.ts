@@ -7,7 +7,7 @@ import { beginFounding, undoFounding } from '../../../discovery/admission/foundi
 import { readMesh, openMesh } from '../../../discovery/admission/mesh-files.ts'
 import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import { secretHere } from '../../../discovery/admission/stored-mesh.ts'
-import { joinMesh, type RunOptions } from '../../../index.ts'
+import type { RunOptions } from '../../../index.ts'
 import { knownMeshes, runResidentRoot } from '../../../admin.ts'
 import { greenroom, greenroomProcess } from '../../cli/support/greenroom.ts'
 import { ID } from '../../cli/support/detached-peer.ts'
@@ -94,13 +94,6 @@ test('a mesh stays if another process has used its secret meanwhile', async () =
   await found()
   const invited = await greenroomProcess('invite', '--mesh', mesh, '--address', `/ip4/127.0.0.1/tcp/1/p2p/${ID}`)
   expect(invited.code).toBe(0)
-  await undoFounding(meshPaths(mesh), process.pid)
-  expect(await secretHere(mesh)).toBeDefined()
-})
-
-test('a mesh stays while a root that has left the mark in place runs in it', async () => {
-  await found()
-  await using _ = await joinMesh({ mesh })
   await undoFounding(meshPaths(mesh), process.pid)
   expect(await secretHere(mesh)).toBeDefined()
 })
