@@ -128,7 +128,7 @@ test('unreadable records and damaged trees are reported and left, while other de
   await alpha.stop('SIGKILL')
   const recordOf = (name: string): string => join(alpha.kept, 'deployments', `${name}.json`)
   const treeOf = (name: string): string => join(alpha.kept, 'code/trees', versions.get(name)!)
-  const newer = readFileSync(recordOf('newer'), 'utf8').replace('"format": 1', '"format": 3')
+  const newer = readFileSync(recordOf('newer'), 'utf8').replace('"format": 2', '"format": 3')
   writeFileSync(recordOf('newer'), newer)
   writeFileSync(recordOf('corrupt'), '{"format": 1, "na')
   chmodSync(join(treeOf('damaged'), 'shop.ts'), 0o644)
