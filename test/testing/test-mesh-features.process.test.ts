@@ -217,7 +217,7 @@ describe('options of joinMesh', () => {
     await using mesh = await openTestMesh(STUDIO)
     await mesh.startActor('donny')
     await using observer = await mesh.act(() => observeMesh({ ...STUDIO, name: 'operator' }))
-    expect(observer).toMatchObject({ self: { name: 'operator' }, gate: { name: 'test' } })
+    expect(observer).toMatchObject({ self: { name: 'operator' }, via: { name: 'test' } })
     expect((await observer.members()).map(({ name }) => name)).toEqual(['test', 'donny'])
   })
 })
