@@ -185,7 +185,7 @@ export { currentSignal } from './node/scopes/cancel-scope.ts'
 export type { CallRef } from './node/scopes/cancel-scope.ts'
 
 // # Finding actors
-// See docs/guides/finding.md.
+// See docs/guides/finding.md and docs/guides/claims.md.
 export { findActor, findActors, waitForActor } from './discovery/lookup/find.ts'
 export { watchActors, type ActorChange } from './discovery/lookup/watch.ts'
 export { joinGroup, groupMembers, watchGroup, type GroupMembership } from './discovery/lookup/groups.ts'
