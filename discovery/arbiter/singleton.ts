@@ -1,9 +1,11 @@
+import { pause } from '../../node/async/wait-at-most.ts'
 import { FencedOut } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
-import { checkBody } from '../../node/scopes/timeouts.ts'
+import { onAbort } from '../../node/scopes/on-abort.ts'
+import { cancelScope, checkBody } from '../../node/scopes/timeouts.ts'
 import { coreLimits } from '../core/registry/limits.ts'
 import { memberDiscovery } from '../shell/discovery.ts'
 import { acquire, type Claim } from './claim.ts'
@@ -44,7 +46,10 @@ export interface SingletonRun {
  * The work runs while its actor holds the {@link claim} of that name, and the other callers wait. If the claim is lost,
  * the work is cancelled before the name is granted again. Once it has ended, its caller waits for the name again. When
  * the work returns or throws, or its caller is cancelled, the caller that has waited longest runs it next. Work that
- * throws is first ended as in {@link Claim.run}. A drain does not wait for the work: it runs until its actor stops.
+ * throws is first ended as in {@link Claim.run}.
+ *
+ * A drain does not wait for the work: it runs until its actor stops. A draining actor never begins the work. Its call
+ * waits until it is cancelled, so use {@link claim} for work that a drain needs.
  *
  * Work can overrun its lease if it ignores cancellation or its process is frozen. Send `token` with every external
  * write, and have the resource reject lower tokens. Without `replicas` or declared electors, each side of a partition
@@ -74,7 +79,7 @@ export async function singleton<T>(
   const unwatch = replicas === undefined ? undefined : watchReplicas(memberDiscovery(), name, replicas)
   try {
     for (;;) {
-      const held = await awaitName(name, replicas)
+      const held = await awaitNameUnlessDraining(name, replicas)
       try {
         return await held.run(() => runWork(held, work))
       } catch (error) {
@@ -87,6 +92,22 @@ export async function singleton<T>(
   } finally {
     unwatch?.()
   }
+}
+
+/** A draining actor has left its groups and stops soon, so it leaves the name to the others. */
+async function awaitNameUnlessDraining(name: string, replicas: number | undefined): Promise<Claim> {
+  const { draining, life } = memberDiscovery()
+  if (!draining.signal.aborted) {
+    const { value: held } = await cancelScope(async (scope) => {
+      // With `replicas`, its place in the line is also a vote that the holder may need.
+      const unlink = onAbort(replicas === undefined ? [draining.signal] : [], () => scope.cancel('its actor drains'))
+      return await awaitName(name, replicas).finally(unlink)
+    })
+    if (!draining.signal.aborted) return held!
+    await held?.release()
+  }
+  // Only a cancel ends this wait.
+  for (;;) await pause(Infinity, { scopes: [currentScope(), life] })
 }
 
 /** A candidate that has got no majority goes to the end of the line. */

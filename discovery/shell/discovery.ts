@@ -91,6 +91,8 @@ export interface Discovery {
    * in scopes that outlive the actor.
    */
   readonly life: CancelScope
+  /** Aborted when the actor begins to drain. */
+  readonly draining: AbortController
   /** Incarnation of this actor. */
   readonly inc: number
   /** The core's state. Do not modify it. */

@@ -72,6 +72,7 @@ class Shell implements Discovery {
   readonly rpc: Rpc
   readonly scope: CancelScope
   readonly life = new CancelScope()
+  readonly draining = new AbortController()
   readonly mesh: string
   readonly root: string
   readonly inc: number

@@ -157,6 +157,7 @@ export class Drain {
     this.#leftMs = this.#ms()
     this.#deadline = drainClock() + this.limitMs
     this.#discovery.metadata.leaveAll()
+    this.#discovery.draining.abort()
     const begun = this.#calls()
     const silent = new Set(this.#callers)
     const hasFinished = await this.#spend('draining its calls', async () => {

@@ -16,7 +16,8 @@ import {
   sleep,
 } from '../../../index.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
-import { cutOff, eventually, fakeClock, openTestMesh } from '../../../testing/index.ts'
+import { discovery } from '../../../observe.ts'
+import { cutOff, eventually, fakeClock, openTestMesh, type TestActor } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -37,6 +38,23 @@ function loggedWork(log: string[], runs: SingletonRun[] = []): (run: SingletonRu
     runs.push(one)
     log.push(`${name} begins`)
     await delay(600_000, undefined, { signal: one.signal }).finally(() => log.push(`${name} ends`))
+  }
+}
+
+/** Returns a function that ends the drain, and waits until the actor has left. */
+async function beginDrain(actor: TestActor): Promise<() => Promise<void>> {
+  const [begun, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  await actor.act(() =>
+    onDrain(async () => {
+      begun.resolve()
+      await ended.promise
+    }),
+  )
+  const left = actor.leave()
+  await begun.promise
+  return async () => {
+    ended.resolve()
+    await left
   }
 }
 
@@ -154,5 +172,44 @@ describe('singleton', () => {
     await a.leave()
     await next
     expect(log).toEqual(['a begins', 'a drains', 'a ends', 'b runs'])
+  })
+
+  test('passes over a draining actor, whether it has called before its drain or during it', async () => {
+    await using mesh = await openTestMesh({ profile: 'lan' })
+    const draining = await mesh.startActor('draining', { drainMs: 60_000 })
+    const log: string[] = []
+    const call = (): Promise<unknown> => failureOf(draining.act(() => singleton('job', loggedWork(log))))
+    const held = await mesh.act(() => claim('job'))
+    const calls = [call()]
+    const endDrain = await beginDrain(draining)
+    calls.push(call())
+    await eventually('it has left the line', () => draining.act(() => discovery.snapshot().claims.length === 0))
+    await held.release()
+    expect(await mesh.act(nameRunner)).toBe('test')
+    await endDrain()
+    expect(await Promise.all(calls)).toEqual([expect.any(Cancelled), expect.any(Cancelled)])
+    expect(log).toEqual([])
+  })
+
+  test('with replicas, keeps the vote of a draining actor, which gives the name back', async () => {
+    using clock = fakeClock({ mesh: true })
+    await using mesh = await openTestMesh()
+    const [a, b] = [await mesh.startActor('a', { drainMs: 60_000 }), await mesh.startActor('b', { drainMs: 60_000 })]
+    const log: string[] = []
+    const finish = Promise.withResolvers<void>()
+    const work = (one: SingletonRun): Promise<void> => Promise.race([loggedWork(log)(one), finish.promise])
+    const callForEver = async (): Promise<void> => {
+      for (;;) await singleton('job', work, { replicas: 2 })
+    }
+    for (const actor of [a, b]) void failureOf(actor.act(callForEver))
+    await advanceUntil(clock, 'one begins', () => log.length > 0)
+    const [holder, other] = log[0] === 'a begins' ? [a, b] : [b, a]
+    const endDrain = await beginDrain(other)
+    await clock.advance(6_000)
+    expect(log).toEqual([`${holder.name} begins`])
+    finish.resolve()
+    await advanceUntil(clock, 'it is back', () => other.act(() => discovery.snapshot().claims.length === 0))
+    expect(log).not.toContain(`${other.name} begins`)
+    await advanceUntil(clock, 'it has left', endDrain())
   })
 })
