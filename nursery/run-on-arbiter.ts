@@ -26,16 +26,16 @@ const RUN_ON_ARBITER_OPTIONS: OptionTypes<RunOnArbiterOptions> = { name: option.
  * nowhere, and the callers warn after 10 s. Prefer {@link singleton}, which runs in one of its callers.
  *
  * A function runs in this process whenever this root is the arbiter, and is cancelled before the arbiter's lease
- * expires. The next arbiter waits one lease before it starts: 1.5 s in profile `loopback`, 3 s in `lan` and 10 s in
- * `wan`.
+ * expires. After an orderly stop, the next arbiter starts once the work has ended. Otherwise it waits one lease: 1.5 s in
+ * profile `loopback`, 3 s in `lan` and 10 s in `wan`. While there is no arbiter, the callers warn as `claim` does.
  *
  * A module is served by an actor that runs while this root is the arbiter, supervised with `one-for-one`. Its
  * `statespace.leadership` is `{ term, token }`, unless the root's statespace has that key. Either way, errors are
  * thrown here and cancelling the caller stops the work.
  *
- * With declared electors, two roots never run the work under valid leases at once. Work can still overrun its lease if
+ * Two roots never run the work under valid leases at once. Work can still overrun its lease if
  * it ignores cancellation or its root is frozen. Send `leadership.token` with every external write, and have the
- * resource reject lower tokens. In an elastic mesh, each side of a partition runs the work.
+ * resource reject lower tokens.
  *
  * @returns the function's result, if this root is still the arbiter then; a module runs until cancelled
  * @throws the error of the function or actor

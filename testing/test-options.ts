@@ -119,5 +119,7 @@ export async function loadTestConfig(
   }
   const config = await loadRootConfig(given, false, 'openTestMesh()')
   const inMemory: GatewaySettings = gateway === true ? { gateway: { listen: [gatewayAddress] } } : {}
-  return { ...config, features: { ...config.features, ...inMemory } }
+  // A root that has died never returns, and the others then know that its seat is gone.
+  const seat = config.seat === 'machine' ? 'memory' : config.seat
+  return { ...config, seat, features: { ...config.features, ...inMemory } }
 }

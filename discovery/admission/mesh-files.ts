@@ -62,6 +62,10 @@ export interface MeshFiles {
   readonly termOffset: readonly string[]
   /** Likewise for whether the mesh has met another machine. */
   readonly hasMet: readonly string[]
+  /** Likewise for the folder of the machine's seat in elections. */
+  readonly seat: readonly string[]
+  /** Whether this machine has joined by an invitation. */
+  readonly isInvited: boolean
   /** Stores the identity of an actor name from one start to the next. */
   keyFor(name: string): KeyStore
   /** Adds to the ledger what other programs of this machine have saved, then saves it and the secret. */
@@ -185,6 +189,8 @@ async function openDurable(
     profile: join(kept, 'profile'),
     termOffset: [kept, runtime].map((folder) => join(folder, 'term-offset')),
     hasMet: [kept, runtime].map((folder) => join(folder, 'has-met')),
+    seat: [kept, runtime].map((folder) => join(folder, 'seat')),
+    isInvited: !isFounder(membership),
     keyFor: (name) => {
       const store = keyStore(kept, name)
       const storeInRuntime = async (key: Uint8Array): Promise<Uint8Array> =>
@@ -222,6 +228,8 @@ async function openTransient({ mesh, runtime }: MeshPaths, secret: Uint8Array, r
     profile: join(runtime, 'profile'),
     termOffset: [join(runtime, 'term-offset')],
     hasMet: [join(runtime, 'has-met')],
+    seat: [join(runtime, 'seat')],
+    isInvited: false,
     keyFor: (name) => keyStore(keys, name),
     save: () => saveInRuntime(runtime, ledger),
     readSecrets: async () => ((await readRuntimeLedger(runtime, mesh)) ?? ledger).secrets,

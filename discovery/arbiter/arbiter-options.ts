@@ -5,10 +5,12 @@ import { describeLookalike } from '../../node/input/names.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes, showGiven } from '../../node/input/read-options.ts'
 import { splitList } from '../../node/input/unquote.ts'
+import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { MAX_ELECTORS } from '../core/state/quorum.ts'
 
 /**
- * How a mesh elects its arbiter.
+ * How a mesh elects its arbiter. By default, the arbiter chooses one, three or five machines with a port as its electors,
+ * and only a majority of them elects the next one.
  *
  * These rules apply to declared electors, whose entries are names of roots, so that a restarted process is still the
  * same elector:
@@ -24,15 +26,22 @@ import { MAX_ELECTORS } from '../core/state/quorum.ts'
 export interface ArbiterOptions {
   /**
    * The electors, of which a majority must agree: up to 15 root names, or a count from 1 to 15. With a count, the first
-   * roots to meet become the electors, so start no more than that until they have met. Every root needs the same
-   * setting.
+   * roots to meet become the electors. Every root needs the same setting.
    *
    * Default: in a named mesh, the count or the comma-separated names in `GREENROOM_QUORUM`. Without that variable, the
-   * five oldest live roots vote.
+   * arbiter chooses.
    */
   readonly quorum?: readonly string[] | number
   /**
-   * The directory in which an elector stores its votes. It must be on the elector's own disk and survive restarts.
+   * Lets a side without a majority of the electors choose new ones, after this many milliseconds without an arbiter. If
+   * the others still run, a claim then has two holders, so each reset logs an error. It cannot be used with `quorum`.
+   *
+   * Default: the duration in `GREENROOM_RESET_AFTER`, such as `5m`. Without that variable, the side waits for the
+   * majority, or for `greenroom arbiter --reset`.
+   */
+  readonly resetAfterMs?: number
+  /**
+   * The directory in which a declared elector stores its votes. It must be on the elector's own disk and survive restarts.
    * Default `$XDG_STATE_HOME`, else `~/.local/state`.
    */
   readonly stateDir?: string
@@ -40,24 +49,38 @@ export interface ArbiterOptions {
 
 export const ARBITER_OPTIONS: OptionTypes<ArbiterOptions> = {
   quorum: option.checkedBy(checkQuorum),
+  resetAfterMs: option.milliseconds(0),
   stateDir: option.checkedBy(checkStateDir),
 }
 
-/** Returns the declared quorum, if any. @throws InvalidArgument naming the invalid option */
-export function checkArbiterOptions(
+/** Fills in the environment's settings. @throws InvalidArgument naming the invalid option */
+export async function checkArbiterOptions(
   options: ArbiterOptions,
   mesh: string | undefined,
   taker = 'run() or joinMesh()',
-): readonly string[] | number | undefined {
+): Promise<{ readonly quorum: ArbiterOptions['quorum']; readonly resetAfterMs: number | undefined }> {
   // A machine-wide environment variable must not affect private meshes.
-  const { quorum = mesh === undefined ? undefined : fromEnvironment() } = readOptions(
-    'arbiter',
-    options,
-    ARBITER_OPTIONS,
-  )
-  if (quorum === undefined) return undefined
-  if (mesh === undefined) throw new InvalidArgument(`arbiter.quorum needs a named mesh: pass 'mesh' to ${taker}`)
-  return quorum
+  const {
+    quorum = mesh === undefined ? undefined : fromEnvironment(),
+    resetAfterMs = mesh === undefined ? undefined : await resetFromEnvironment(),
+  } = readOptions('arbiter', options, ARBITER_OPTIONS)
+  if (quorum !== undefined && mesh === undefined)
+    throw new InvalidArgument(`arbiter.quorum needs a named mesh: pass 'mesh' to ${taker}`)
+  if (quorum !== undefined && resetAfterMs !== undefined)
+    throw new InvalidArgument(
+      'declared electors are never reset: give either arbiter.quorum (GREENROOM_QUORUM) or arbiter.resetAfterMs (GREENROOM_RESET_AFTER)',
+    )
+  return { quorum, resetAfterMs }
+}
+
+async function resetFromEnvironment(): Promise<number | undefined> {
+  const text = readEnv('GREENROOM_RESET_AFTER')
+  if (text === undefined) return undefined
+  const { DURATIONS, describeAmbiguity, parseDuration } = await import('../../node/input/duration.ts')
+  const refusal = (why: string): Error => new InvalidArgument(`GREENROOM_RESET_AFTER cannot be used: ${why}`)
+  const ms = parseDuration(text, (...what) => refusal(describeAmbiguity(...what)))
+  if (ms === undefined || ms > MAX_TIMEOUT_MS) throw refusal(`give a time of at most 24 days, ${DURATIONS}`)
+  return ms
 }
 
 function checkQuorum(quorum: readonly string[] | number): void {

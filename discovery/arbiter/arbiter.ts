@@ -12,16 +12,10 @@ export interface Arbiter {
   readonly portal: Portal
   /**
    * Increases with every election, as the term of a {@link FencingToken} does. Commands and snapshots count a mesh's
-   * elections from 1. This adds the time of the first one, in milliseconds since 1970.
+   * elections from 1. This adds the time of its founding, in milliseconds since 1970.
    */
   readonly term: number
-  /**
-   * Whether the arbiter sees fewer than half of the roots that it saw before, so another partition may have its own
-   * arbiter. Always false with declared electors.
-   *
-   * Roots that have left normally do not count as missing. If the missing roots do not return, it is cleared after 10
-   * minutes with the profile `loopback`, 30 with `lan` and 60 with `wan`.
-   */
+  /** Always false, since only one side of a partition has an arbiter. */
   readonly provisional: boolean
 }
 
@@ -34,7 +28,7 @@ export interface ArbiterChange {
 
 /**
  * Returns the mesh's elected arbiter, which may be this actor. Waits while there is none, for example in a partition
- * without a majority of the declared electors. A cancel point.
+ * without a majority of the electors. A cancel point.
  *
  * @throws Cancelled when the scope is cancelled; use `failAfter` for a timeout
  * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
@@ -50,10 +44,14 @@ export async function getArbiter(): Promise<Arbiter> {
   return await withNamedWait('waiting for an arbiter', async () => {
     for (;;) {
       scope.throwIfCancelled()
-      const { arbiter: token, provisional, registry, election } = discovery.state
+      const { arbiter: token, registry, election } = discovery.state
       const record = token === null ? undefined : registry.get(token.peerId)
       if (token !== null && record !== undefined)
-        return { portal: discovery.rpc.portal(targetOf(record)), term: token.term + election.offset, provisional }
+        return {
+          portal: discovery.rpc.portal(targetOf(record)),
+          term: token.term + election.offset,
+          provisional: false,
+        }
       await nextEvent(discovery)
     }
   })
@@ -72,14 +70,18 @@ export async function getArbiter(): Promise<Arbiter> {
 export function watchArbiter(): AsyncGenerator<ArbiterChange, never> {
   const discovery = memberDiscovery()
   const describe = (token: Token | null): ArbiterChange => {
-    const { registry, election, provisional } = discovery.state
+    const { registry, election } = discovery.state
     const record = token === null ? undefined : registry.get(token.peerId)
-    return { term: (token?.term ?? election.term) + election.offset, actor: record && infoOf(record), provisional }
+    return {
+      term: (token?.term ?? election.term) + election.offset,
+      actor: record && infoOf(record),
+      provisional: false,
+    }
   }
   return changesOf(discovery.life, (push) => ({
     present: [describe(discovery.state.arbiter)],
     unsubscribe: discovery.onEvent((event) => {
-      if (event.type === 'arbiter') push({ ...describe(event.token), provisional: event.provisional })
+      if (event.type === 'arbiter') push(describe(event.token))
     }),
   }))
 }

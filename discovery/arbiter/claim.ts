@@ -1,6 +1,5 @@
 import { containFailure } from '../../node/actor/contain-failure.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import {
@@ -14,22 +13,18 @@ import {
 } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
-import { stopTimer } from '../../node/scopes/clock.ts'
-import { startMeshInterval } from '../../node/scopes/mesh-clock.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
 import { cancelScope } from '../../node/scopes/timeouts.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { holds } from '../core/leases/claims.ts'
 import type { ClaimLoss } from '../core/state/effect.ts'
-import { committeeOf, holderOf } from '../core/state/electorate.ts'
 import type { Fence } from '../core/state/token.ts'
 import { coreLimits } from '../core/registry/limits.ts'
 import type { ClaimLimit } from '../core/state/claim-messages.ts'
-import { explainNoRoute } from '../lookup/warn-unreachable.ts'
 import { type Discovery, memberDiscovery, type Observation } from '../shell/discovery.ts'
-import { describeDoubt } from '../shell/event-handlers.ts'
 import { fencingToken, type FencingToken } from './fencing-token.ts'
+import { type Silence, watchSilence } from './watch-silence.ts'
 
 /** Claims that one actor holds or waits for. @limit Discovery */
 export const MAX_CLAIMS_PER_ACTOR = coreLimits.claimsPerActor
@@ -39,11 +34,6 @@ export const MAX_CLAIMS = coreLimits.claims
 export const MAX_CLAIMS_WAITING = coreLimits.claimLine
 /** A claimed name. @limit Discovery */
 export const MAX_CLAIM_NAME_BYTES = coreLimits.claimName
-
-/** A claim reports a silent arbiter after one claim lease, but at the latest after this time. @limit Internal */
-const MAX_SILENCE_MS = 15_000
-/** Silence is counted in checks, so that a pause of this process does not count. */
-const SILENCE_CHECKS = 6
 
 /** Options for `claim`. */
 export interface ClaimOptions {
@@ -85,12 +75,6 @@ export interface Claim extends AsyncDisposable {
 
 let lastId = 0
 
-/** Why a claim gets no answer. `hasArbiter` is false while none is elected. */
-interface Silence {
-  readonly hasArbiter: boolean
-  readonly why: string
-}
-
 /**
  * Acquires a mesh-wide lock on a name, waiting while another actor holds it. A cancel point.
  *
@@ -100,16 +84,14 @@ interface Silence {
  * shortest among this actor and the electors applies.
  *
  * Holders keep their names when the arbiter changes. A new arbiter grants free names only after a grace period (6, 12
- * and 40 s). Without a declared quorum, both sides of a partition may grant the same name. When it heals, the claim
- * with the lower token is lost. A holder warns while its arbiter misses half of the roots that it knew, or one of its
- * `join` addresses.
+ * and 40 s). Only the side of a partition with a majority of the electors has an arbiter, so a name never has two holders.
  *
- * A claim that gets no answer warns, after 4.5, 9 or 15 s, and goes on waiting. The warning names the actors between
- * which a route is missing, or says that no arbiter is elected.
+ * A claim that gets no answer warns after 3, 6 or 15 s and then each minute, and goes on waiting. The warning names the
+ * electors that are missing, or the actors between which there is no route.
  *
  * @param name 1 to 256 bytes; unrelated to actor names
  * @throws NameTaken with `wait: false`, when another claim holds the name
- * @throws GreenroomError `NO_ROUTE` with `wait: false`, in place of the warning that the arbiter cannot be reached
+ * @throws GreenroomError `NO_ARBITER` or `NO_ROUTE` with `wait: false`, in place of that warning
  * @throws LimitExceeded above 64 claims per actor, 10,000 per mesh or 1,000 waiting for one name
  * @throws Cancelled when the scope is cancelled; use `failAfter` for a timeout
  * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
@@ -209,9 +191,9 @@ class HeldName implements Claim {
     this.#granted.reject(reason)
   }
 
-  onSilence({ hasArbiter, why }: Silence): void {
-    if (hasArbiter && !this.#wait) this.giveUp(new GreenroomError('NO_ROUTE', `cannot claim '${this.name}': ${why}`))
-    else areaLog('discovery').warn(`the claim of '${this.name}' waits, because ${why}`)
+  onSilence({ code, why }: Silence): void {
+    if (this.#wait) areaLog('discovery').warn(`the claim of '${this.name}' waits, because ${why}`)
+    else this.giveUp(new GreenroomError(code, `cannot claim '${this.name}': ${why}`))
   }
 
   check(): void {
@@ -259,10 +241,6 @@ class HeldName implements Claim {
       case 'claimed':
         if (event.id === this.#id) this.#grant(event.fence)
         return
-      case 'arbiter':
-      case 'arbiterMisses':
-        this.#warnOfSecondHolder()
-        return
       case 'claimWaits':
         if (event.id === this.#id && event.holder !== null && !this.#wait)
           this.#granted.reject(new NameTaken(this.name, this.#actor(event.holder)))
@@ -279,14 +257,6 @@ class HeldName implements Claim {
   #grant(fence: Fence): void {
     this.#token = fencingToken(fence)
     this.#granted.resolve()
-    this.#warnOfSecondHolder()
-  }
-
-  #warnOfSecondHolder(): void {
-    const { missing, ackedBy } = this.#discovery.state.claims
-    if (this.#token === undefined || this.#replicas !== undefined || missing === null) return
-    const arbiter = `the arbiter ${showActor(this.#actor(ackedBy!.peerId))}`
-    warnRarely(this.#discovery, 'discovery', describeDoubt(this.name, arbiter, missing))
   }
 
   #showLoss(why: ClaimLoss, holder: string | null = null): string {
@@ -324,45 +294,4 @@ function refusal(name: string, limit: ClaimLimit): LimitExceeded {
   return limit === 'claims'
     ? new LimitExceeded('MAX_CLAIMS', `the mesh holds or waits for ${MAX_CLAIMS} names: '${name}' is one too many`)
     : new LimitExceeded('MAX_CLAIMS_WAITING', `${MAX_CLAIMS_WAITING} claims wait for the name '${name}' already`)
-}
-
-/** Reports that this actor's claims get no answer, once for each arbiter. Returns a function that stops watching. */
-function watchSilence(discovery: Discovery, report: (silence: Silence) => void): () => void {
-  const { state } = discovery
-  const silentChecks = new Map<string | undefined, number>()
-  let { ackedAt } = state.claims
-  const check = (): void => {
-    if (state.claims.ackedAt !== ackedAt) silentChecks.clear()
-    ackedAt = state.claims.ackedAt
-    const arbiter = state.arbiter?.peerId
-    if (arbiter !== undefined && !mayLackRoute(discovery, arbiter)) return
-    const checks = (silentChecks.get(arbiter) ?? 0) + 1
-    silentChecks.set(arbiter, checks)
-    if (checks !== SILENCE_CHECKS) return
-    const why = arbiter === undefined ? explainNoArbiter(discovery) : explainNoAnswer(discovery, arbiter)
-    report({ hasArbiter: arbiter !== undefined, why })
-  }
-  const timer = startMeshInterval(Math.min(state.profile.claimLease, MAX_SILENCE_MS) / SILENCE_CHECKS, check)
-  return () => stopTimer(timer)
-}
-
-/** An arbiter that is linked or suspected is slow or dead. It will answer or be replaced. */
-function mayLackRoute({ state, root }: Discovery, arbiter: string): boolean {
-  return arbiter !== root && !state.links.has(arbiter) && !state.liveness.suspicions.has(arbiter)
-}
-
-function explainNoAnswer(discovery: Discovery, arbiter: string): string {
-  const { self, root, directory } = discovery
-  const rootRef = showActor({ name: directory.get(root)?.name ?? 'an actor', id: root })
-  const through = self.id === root ? '' : ` through the root ${rootRef}`
-  return `the arbiter does not answer${through}: ${explainNoRoute(discovery, arbiter)}`
-}
-
-function explainNoArbiter(discovery: Discovery): string {
-  const { state, self, root } = discovery
-  // Only a root has links to the electors.
-  const electors = self.id === root ? committeeOf(state).flatMap((seat) => holderOf(state, seat) ?? []) : []
-  const unlinked = electors.includes(root) ? electors.find((id) => id !== root && !state.links.has(id)) : undefined
-  const cure = unlinked === undefined ? "run 'greenroom doctor'" : explainNoRoute(discovery, unlinked)
-  return `the mesh has no arbiter, which needs a majority of the electors to reach each other: ${cure}`
 }

@@ -10,8 +10,8 @@ const UNSET_CLOCK =
  * Lets an external resource detect a stale holder. Later holders have higher tokens, so the resource stores the highest
  * token that it has seen and rejects lower ones (Kleppmann, "How to do distributed locking", 2016).
  *
- * Tokens also rise when all roots have restarted, because a new mesh starts its terms at the time of its first
- * election. If the clock was set back, that needs the files of a machine that was in the previous mesh.
+ * Tokens also rise when all machines have lost their files, because a new mesh starts its terms at the time of its
+ * founding. If the clock was set back, that needs the files of a machine that was in the previous mesh.
  */
 export interface FencingToken {
   /** The term of the arbiter that granted it. Store it as a 64-bit integer. */
@@ -20,7 +20,7 @@ export interface FencingToken {
   readonly serial: number
   /**
    * The token as a sortable string of at most 256 characters. Compare by code unit: `<` in JavaScript, a binary
-   * collation in a database. It is unique even if two partitions elected arbiters in the same term.
+   * collation in a database. No two grants have the same.
    */
   readonly order: string
 }

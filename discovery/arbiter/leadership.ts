@@ -1,3 +1,4 @@
+import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { FencedOut, InvalidArgument } from '../../node/errors/errors.ts'
@@ -7,6 +8,7 @@ import { compareTokens, type Token } from '../core/state/token.ts'
 import { SHORTEST_PROFILE } from '../records/profile.ts'
 import { memberDiscovery, type Discovery } from '../shell/discovery.ts'
 import { fencingToken, type FencingToken } from './fencing-token.ts'
+import { watchSilence } from './watch-silence.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
 import { type MeshTimer, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
@@ -42,6 +44,9 @@ export async function waitForLeadership(): Promise<HeldLeadership> {
     )
   const scope = currentScope()
   const wait = beginWait('waiting to become the arbiter')
+  const unwatch = watchSilence(discovery, ({ code, why }) => {
+    if (code === 'NO_ARBITER') areaLog('discovery').warn(`the work of runOnArbiter waits, because ${why}`)
+  })
   try {
     for (;;) {
       scope.throwIfCancelled()
@@ -52,6 +57,7 @@ export async function waitForLeadership(): Promise<HeldLeadership> {
       await nextChange(discovery, left)
     }
   } finally {
+    unwatch()
     endWait(wait)
   }
 }
@@ -71,6 +77,7 @@ export class HeldLeadership implements Leadership {
     this.#token = token
     this.token = fencingToken({ ...token, offset, serial: 0 })
     this.term = this.token.term
+    discovery.feed({ type: 'arbiterWork', change: 1 })
     this.#unlisten = onArbiter(discovery, () => this.#checkLease())
     this.#checkLease()
   }
@@ -88,6 +95,7 @@ export class HeldLeadership implements Leadership {
     this.#unlisten()
     stopTimer(this.#timer)
     this.#lost.abort(new FencedOut(undefined, 'was released because its work has finished'))
+    this.#discovery.feed({ type: 'arbiterWork', change: -1 })
   }
 
   /** Heartbeats extend the lease without an event, so it is checked again by the time that it would expire. */

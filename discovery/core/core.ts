@@ -4,7 +4,8 @@ import * as claims from './leases/claims.ts'
 import { dialMoreSeeds, planDials } from './swim/dials.ts'
 import type { Effect } from './state/effect.ts'
 import * as election from './election/election.ts'
-import { mergeLeaderClaim, reviewRival } from './election/follow-leader.ts'
+import { onBallotTimer } from './election/candidacy.ts'
+import { mergeLeaderClaim } from './election/follow-leader.ts'
 import type { VerifiedRecord } from './registry/fact.ts'
 import { noteHeard, noteLag } from './swim/health.ts'
 import type { Input, TimerName } from './state/input.ts'
@@ -15,16 +16,19 @@ import type { Message } from './state/messages.ts'
 import { flush, flushToChildren } from './state/outbox.ts'
 import { compare, onBuckets, startPull } from './swim/pull.ts'
 import { requestNext, announceLeave, mergeOwnRecord } from './swim/own-record.ts'
-import { onPersisted, onPersistFailed } from './election/persisted.ts'
+import { mergeRoll } from './election/learn-roll.ts'
+import { hasRetired, onDismissed } from './election/retire.ts'
+import { onSeatFound, reviewAdvert, saveSeat } from './election/seat.ts'
+import { indexRoot } from './state/machines.ts'
 import * as probes from './swim/probes.ts'
 import { onProbe, onProbeRequest } from './swim/indirect-probes.ts'
-import { onRoll, onRollCall, restoreVotes } from './election/elector-roll.ts'
+import { onRollCall } from './election/oldest-roots.ts'
 import { ownRecord, type CoreState, type Step } from './state/state.ts'
 import { passKeptOffset, raiseTermOffset } from './state/term-offset.ts'
 import { onReceived, onSuspicionTimer, reviewSuspicions } from './swim/suspicion.ts'
 import * as sync from './swim/sync.ts'
 import { applyChanges, declareDead, isShutOut, onBanned, onTooOld } from './swim/verdict.ts'
-import { onPreVote, onVote } from './election/voter.ts'
+import { onHeartbeat, onPreVote, onVote } from './election/voter.ts'
 
 /**
  * Applies one input to `state` and returns the effects to perform. It is deterministic: the same state, time, random
@@ -46,7 +50,7 @@ export function step(state: CoreState, now: number, rng: () => number, input: In
     if (input.wallClock !== undefined) state.election.wallClockAhead = input.wallClock - now
     state.election.keptOffset = input.keptOffset ?? 0
     state.claims.mayHaveRival = input.mayHaveRival === true
-    raiseTermOffset(state.election, (input.votes ?? input.answer)?.offset)
+    raiseTermOffset(state.election, input.answer?.offset)
     start(current, input)
   } else {
     ownRecord(state)
@@ -60,23 +64,18 @@ export function step(state: CoreState, now: number, rng: () => number, input: In
 
 function start(
   step: Step,
-  {
-    own,
-    expectPeers = false,
-    searches = 0,
-    joinWait,
-    votes,
-    resumed = false,
-    answer,
-  }: Extract<Input, { type: 'start' }>,
+  { own, expectPeers = false, searches = 0, joinWait, resumed = false, answer }: Extract<Input, { type: 'start' }>,
 ): void {
   const { state, now } = step
   // An earlier process with this peer id may have made a promise that is still in force.
   if (resumed) state.election.awakeAt = now + state.profile.lease
   state.claims.life = own.record.inc
   onOwn(step, own)
-  for (const { peerId } of state.registry.roots()) state.liveness.rings.add(peerId, own.record.peerId)
-  if (state.elector !== undefined && state.quorum !== undefined) restoreVotes(step, state.elector, state.quorum, votes)
+  for (const record of state.registry.roots()) {
+    state.liveness.rings.add(record.peerId, own.record.peerId)
+    indexRoot(state, { type: 'up', record })
+  }
+  onSeatFound(step, state.seat?.found)
   sync.onSyncTimer(step)
   const root = own.record.parent === undefined
   if (root && !expectPeers) {
@@ -100,6 +99,10 @@ function dispatch(step: Step, input: Exclude<Input, { type: 'start' }>): void {
       return
     case 'peers':
       links.addPeers(step, input.peers)
+      return
+    case 'seeds':
+      state.election.seeds = input.seeds
+      step.review = true
       return
     case 'searched':
       onSearched(step)
@@ -165,13 +168,22 @@ function dispatch(step: Step, input: Exclude<Input, { type: 'start' }>): void {
       timers[input.name](step)
       return
     case 'persisted':
-      onPersisted(step, input.id)
+      election.onPersisted(step, input.isSaved)
       return
-    case 'persistFailed':
-      onPersistFailed(step, input.id)
+    case 'seatFound':
+      onSeatFound(step, input.found)
+      return
+    case 'reset':
+      state.election.isResetDue = state.quorum === undefined
+      step.review = true
+      return
+    case 'arbiterWork':
+      state.election.works += input.change
+      step.review = true
       return
     case 'leave':
-      leave(step)
+      state.election.retiringSince = input.isUrgent === true ? -Infinity : (state.election.retiringSince ?? step.now)
+      step.review = true
   }
 }
 
@@ -187,9 +199,12 @@ const timers: Readonly<Record<TimerName, (step: Step) => void>> = {
   probe: probes.onProbeTimer,
   suspicion: onSuspicionTimer,
   election: election.onElectionTimer,
-  ballot: election.onBallotTimer,
+  ballot: onBallotTimer,
   beat: election.onHeartbeatTimer,
   lease: election.onLeaseTimer,
+  seat: (step) => {
+    step.review = true
+  },
   claims: claims.onClaimsTimer,
   claimTable: claims.onGrantsTimer,
 }
@@ -200,6 +215,8 @@ function onMessage(step: Step, from: string, via: 'stream' | 'gossip', message: 
   raiseTermOffset(step.state.election, message.offset)
   if (message.type === 'facts') {
     mergeLeaderClaim(step, message.claim, via === 'stream' ? from : undefined)
+    mergeRoll(step, via === 'stream' ? from : undefined, message)
+    if (message.isDismissed === true) onDismissed(step)
     const isNew = step.state.registry.stored(from) === undefined
     mergeFacts(step, from, via, message.facts)
     if (isNew) sync.onChildKnown(step, from)
@@ -229,7 +246,7 @@ function onMessage(step: Step, from: string, via: 'stream' | 'gossip', message: 
       election.onBallot(step, from, message)
       return
     case 'beat':
-      election.onHeartbeat(step, from, message)
+      onHeartbeat(step, from, message)
       return
     case 'beaten':
       election.onHeartbeatAck(step, from, message)
@@ -242,9 +259,6 @@ function onMessage(step: Step, from: string, via: 'stream' | 'gossip', message: 
       return
     case 'rollcall':
       onRollCall(step, from, message)
-      return
-    case 'roll':
-      onRoll(step, from, message)
       return
     case 'probe':
       onProbe(step, from, message)
@@ -308,27 +322,33 @@ function onLookupFailed(step: Step, peerId: string): void {
   if (record.parent === undefined && own.parent === undefined) links.verify(step, record)
 }
 
-function leave(step: Step): void {
+/** Announces this actor's end, once the election can do without it. Until then, look-ups skip it. */
+function reviewLeave(step: Step, hasWantedRoll: boolean): void {
   const { state } = step
-  if (state.leaving) return
-  state.leaving = true
-  step.review = true
-  requestNext(step, 'left')
+  const { retiringSince } = state.election
+  if (retiringSince === undefined || state.leaving) return
+  if (hasRetired(step, retiringSince, hasWantedRoll)) {
+    election.leaveElection(step)
+    state.leaving = true
+    step.review = true
+    requestNext(step, 'left')
+  } else if ((state.signing ?? ownRecord(state)).status === 'up') requestNext(step, 'leaving')
 }
 
 /** Updates derived state once, at the end of a step. */
 function settle(step: Step): void {
   reviewJoin(step)
   if (step.state.joined) passKeptOffset(step.state.election, step.now)
-  reviewRival(step)
   // Winning or abandoning an election requires another review.
-  for (let round = 0; step.review && round < 4; round++) {
+  for (let round = 0; step.review && round < 6; round++) {
     step.review = false
     links.reviewLinks(step)
     reviewSuspicions(step)
     probes.reviewProbes(step)
-    election.reviewElection(step)
+    reviewLeave(step, election.reviewElection(step))
+    if (!step.state.leaving && reviewAdvert(step.state)) requestNext(step)
   }
+  saveSeat(step)
   const before = step.state.arbiter
   election.reviewArbiter(step)
   const { arbiter } = step.state

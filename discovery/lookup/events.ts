@@ -23,10 +23,7 @@ export type DiscoveryEvent = {
   | { readonly type: 'down'; readonly actor: ActorInfo; readonly why: Gone; readonly by: ActorRef | undefined }
   /** This actor finished its first sync. `alone` means that it found no peer. */
   | { readonly type: 'joined'; readonly alone: boolean }
-  /**
-   * The arbiter or its `provisional` flag changed. `actor` is undefined while there is no arbiter. A provisional
-   * arbiter sees fewer than half of the roots that it saw before.
-   */
+  /** The arbiter changed. `actor` is undefined while there is none. `provisional` is always false. */
   | {
       readonly type: 'arbiter'
       readonly term: number
@@ -37,12 +34,12 @@ export type DiscoveryEvent = {
   /** This actor became a candidate in an election. */
   | { readonly type: 'stands'; readonly term: number }
   /**
-   * The declared electors cannot vote: `names` have another quorum setting (`differs`), are too many (`crowded`), are
+   * The declared electors cannot vote: `names` have another quorum setting (`differs`), are
    * used by two roots (`doubled`), or have not appeared yet (`incomplete`).
    */
   | {
       readonly type: 'electorate'
-      readonly problem: 'differs' | 'crowded' | 'doubled' | 'incomplete'
+      readonly problem: 'differs' | 'doubled' | 'incomplete'
       readonly names: readonly string[]
     }
   /** `by` suspects that a root is dead. */
@@ -123,7 +120,7 @@ function eventOf(observed: Observation, { registry, election }: CoreState): Disc
     case 'joined':
       return { at, type: 'joined', alone: observed.alone }
     case 'arbiter': {
-      const { token, self, provisional } = observed
+      const { token, self } = observed
       const record = token === null ? undefined : registry.get(token.peerId)
       return {
         at,
@@ -131,7 +128,7 @@ function eventOf(observed: Observation, { registry, election }: CoreState): Disc
         term: token?.term ?? election.term,
         actor: record && infoOf(record),
         self,
-        provisional,
+        provisional: false,
       }
     }
     case 'stands':

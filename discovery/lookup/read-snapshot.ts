@@ -1,7 +1,10 @@
 import { isGranted } from '../core/leases/claims.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import { infoOf } from '../records/actor-info.ts'
-import { committeeOf, isMember } from '../core/state/electorate.ts'
+import { committeeOf } from '../core/election/oldest-roots.ts'
+import { explainWait } from '../core/election/explain-wait.ts'
+import { holderOf } from '../core/state/machines.ts'
+import { seatsOf } from '../core/state/roll.ts'
 import type { Digest } from '../core/registry/fact.ts'
 import { healthMultiplier } from '../core/swim/health.ts'
 import type { CoreState } from '../core/state/state.ts'
@@ -54,7 +57,7 @@ export function readSnapshot(state: CoreState, request: SnapshotRequest): Discov
     profile: state.profile.name,
     self: selfOf(state, self),
     arbiter: arbiterOf(state, self, refOf),
-    election: electionOf(state),
+    election: electionOf(state, now),
     reigns: request.arbiterChanges ?? [],
     digest: showDigest(registry.digest),
     counts: {
@@ -98,21 +101,31 @@ function selfOf(state: CoreState, { name, id }: ActorRef): SelfSnapshot {
   }
 }
 
-function arbiterOf({ arbiter, provisional }: CoreState, self: ActorRef, refOf: RefOf): ArbiterSnapshot | null {
+function arbiterOf({ arbiter }: CoreState, self: ActorRef, refOf: RefOf): ArbiterSnapshot | null {
   if (arbiter === null) return null
   const { peerId, term, inc } = arbiter
-  return { ...refOf(peerId), term, incarnation: inc, self: peerId === self.id, provisional }
+  return { ...refOf(peerId), term, incarnation: inc, self: peerId === self.id, provisional: false }
 }
 
-function electionOf(state: CoreState): ElectionSnapshot {
+function electionOf(state: CoreState, now: number): ElectionSnapshot {
   const { election, quorum, own } = state
-  const committee = own === undefined ? [] : committeeOf(state)
-  const isElector = own !== undefined && own.record.parent === undefined && isMember(state, committee)
+  const seats = seatsOf(election.hasCommittee ? committeeOf(state) : election.roll)
+  const electors = seats.map(({ id, name, at }) => ({
+    name,
+    id: holderOf(state, id)?.peerId ?? null,
+    address: at[0] ?? null,
+  }))
+  const isElector = electors.some(({ id }) => id === own?.record.peerId)
   const present = election.candidacy === undefined ? (isElector ? 'elector' : 'none') : 'candidate'
   return {
     mode: quorum === undefined ? 'elastic' : 'quorum',
     term: election.term,
-    committee: [...committee],
+    committee: electors.flatMap(({ name, id }) => (quorum === undefined ? (id ?? []) : name)),
+    electors,
+    waits:
+      own === undefined || own.record.parent !== undefined || state.arbiter !== null
+        ? null
+        : explainWait({ state, now }),
     role: election.leadership === undefined ? present : 'arbiter',
   }
 }

@@ -22,7 +22,7 @@ export interface ActorInfo extends ActorRef {
 
 /** Whether a new version of a record differs only in its adverts, which mean nothing to a user. */
 export function changesOnlyAdverts(previous: ActorRecord, record: ActorRecord): boolean {
-  if (record.adverts === undefined || isDeepStrictEqual(previous.adverts, record.adverts)) return false
+  if (isDeepStrictEqual([previous.adverts, previous.seat], [record.adverts, record.seat])) return false
   return previous.status === record.status && isDeepStrictEqual(infoOf(previous), infoOf(record))
 }
 

@@ -33,7 +33,7 @@ export interface Profile {
   readonly claimLease: number
   /** Interval between renewals of an actor's claims. */
   readonly claimRenew: number
-  /** Head start of each older committee member in an election. */
+  /** Head start of each earlier elector in an election. */
   readonly rankDelay: number
   /** How long a candidate waits for votes. */
   readonly ballot: number

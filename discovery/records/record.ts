@@ -45,6 +45,17 @@ export interface ActorRecord {
   readonly profile?: ProfileName
   /** Roots only. */
   readonly adverts?: Adverts
+  /** Only in a root that may vote. */
+  readonly seat?: SeatAdvert
+}
+
+/** A root's part in the seat of its machine. */
+export interface SeatAdvert {
+  readonly id: string
+  /** 0 unless it has the seat. Of two that say so, the higher turn has it. */
+  readonly turn: number
+  /** Whom its option `join` names: its `own` machine too, only `others`, or those so far, as DNS may be `late`. */
+  readonly join: 'none' | 'others' | 'late' | 'own'
 }
 
 /** A record's signed bytes, which are relayed unchanged. */
@@ -121,6 +132,7 @@ function encodeRecord(record: ActorRecord): Uint8Array {
   if (record.protocol !== undefined) meta.push(['protocol', record.protocol])
   if (record.proof !== undefined) meta.push(['proof', Buffer.from(record.proof)])
   if (record.profile !== undefined) meta.push(['profile', record.profile])
+  if (record.seat !== undefined) meta.push(['seat', [record.seat.id, record.seat.turn, record.seat.join]])
   if (record.adverts !== undefined) meta.push(...advertEntries(record.adverts))
   meta.push(...entries)
   const fields = [domain, layout, mesh, peerId, name, parent ?? null, root, inc, rev, seq, addrs, status, modules, meta]
@@ -199,6 +211,9 @@ const metaShape = v.pipe(
     publishes: v.lenient(v.matching<Uint8Array | true>('hashes of topics', isPublishes)),
     awaits: v.lenient(v.matching<Uint8Array | true>('hashes of topics', isPublishes)),
     revocations: v.lenient(v.bytes(1, recordLimits.bytes)),
+    seat: v.lenient(
+      v.tuple({ id: v.utf8(1, recordLimits.nameBytes), turn: v.count, join: v.oneOf('none', 'others', 'late', 'own') }),
+    ),
     relay: v.lenient(v.oneOf('resident', 'on', 'off')),
   }),
 )
@@ -230,7 +245,19 @@ function readFields(fields: unknown): ActorRecord {
   if (hasParent === isRoot(record))
     throw fail('a root has no parent and names itself as root; every other actor has a parent and another root')
   if (parent === record.peerId) throw fail('parent is the actor itself')
-  const { protocol, proof, profile, publishes, awaits, revocations, relay, modules: moreModules, kinds, ...said } = meta
+  const {
+    protocol,
+    proof,
+    profile,
+    seat,
+    publishes,
+    awaits,
+    revocations,
+    relay,
+    modules: moreModules,
+    kinds,
+    ...said
+  } = meta
   const listed = { modules: record.modules, groups: said.groups ?? [] }
   const { modules, groups } = joinOverflow(listed, { modules: moreModules, kinds })
   return {
@@ -241,6 +268,7 @@ function readFields(fields: unknown): ActorRecord {
     ...(protocol !== undefined && { protocol }),
     ...(proof !== undefined && { proof }),
     ...(profile !== undefined && { profile }),
+    ...(seat !== undefined && { seat }),
     ...(publishes !== undefined && {
       adverts: { publishes, ...(awaits && { awaits }), ...(revocations && { revocations }), ...(relay && { relay }) },
     }),

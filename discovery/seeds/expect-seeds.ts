@@ -1,10 +1,11 @@
 // Tells discovery which of the roots that this one was told of are missing. They may have a mesh of their own.
+import { endpointsOf } from '../../node/network/connections/multiaddrs.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
 import { startMeshInterval } from '../../node/scopes/mesh-clock.ts'
 import type { PeerHint } from '../core/state/input.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import type { Discovery } from '../shell/discovery.ts'
-import { endpointsOf, presenceIn } from './redial-known-roots.ts'
+import { presenceIn } from './redial-known-roots.ts'
 
 export interface ExpectedSeed {
   /** Describes it in warnings. */

@@ -33,9 +33,9 @@ export function readJoinAddresses(addresses: readonly string[], path = 'join'): 
 
 /** A root's parsed join addresses. */
 export interface JoinSeeds {
-  readonly hints: PeerHint[]
+  readonly hints: readonly PeerHint[]
   /** Addresses without peer ids, which are resolved and dialled periodically. */
-  readonly places: string[]
+  readonly places: readonly string[]
 }
 
 /**

@@ -1,6 +1,6 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
-import { isExternalAddress, isRelayed, withoutPeer } from '../../node/network/connections/multiaddrs.ts'
+import { endpointsOf } from '../../node/network/connections/multiaddrs.ts'
 import type { Network } from '../../node/network/network.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
 import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
@@ -113,9 +113,4 @@ async function redial({ network, discovery }: RedialOptions, root: KeptRoot, clo
 /** A root without `listen` has a unix socket and a loopback port, and both are new at each start. */
 function mayReturn({ addrs }: KeptRoot): boolean {
   return endpointsOf(addrs).length > 0 || !addrs.some((address) => address.startsWith('/unix/'))
-}
-
-/** The addresses at which another machine accepts connections, without the peer id. */
-export function endpointsOf(addrs: readonly string[]): string[] {
-  return addrs.filter((address) => isExternalAddress(address) && !isRelayed(address)).map(withoutPeer)
 }

@@ -1,5 +1,6 @@
 import { backoffMs, jitter } from '../../node/async/backoff.ts'
 import { describeError } from '../../node/errors/errors.ts'
+import { endpointsOf } from '../../node/network/connections/multiaddrs.ts'
 import type { Network } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { Discovery } from '../shell/discovery.ts'
@@ -7,7 +8,6 @@ import { areLocal } from '../core/swim/lost-roots.ts'
 import { isSecretRefused } from '../shell/dial-outcome.ts'
 import { isForeignPeer } from '../shell/foreign-peer.ts'
 import { describeSeedFailure, dialEach, identifySeed, isLocal, isNobodyThere } from './dial-seed.ts'
-import { endpointsOf } from './redial-known-roots.ts'
 import { type Resolve, resolveSeed } from './resolve-seed.ts'
 
 export interface SeedWatchOptions {
@@ -76,6 +76,11 @@ export class SeedWatch {
     return { accepted, refused, isComplete: this.#found.size === this.#addresses?.length }
   }
 
+  /** What the name last resolved to, each with the peer that has answered there. Undefined until it has resolved. */
+  get found(): { address: string; peerId: string | undefined }[] | undefined {
+    return this.#addresses?.map((address) => ({ address, peerId: this.#found.get(address) }))
+  }
+
   close(): void {
     this.#closing.abort(new Error('the actor is shutting down'))
     clearTimeout(this.#timer)
@@ -89,8 +94,13 @@ export class SeedWatch {
     if (this.#closing.signal.aborted) return
     this.#options.onRound?.()
     // The first rounds come quickly, because roots that start together may be missing from the name at first.
-    const { joinRetry, lostRetry } = state.profile
-    const waitMs = backoffMs(state.joined ? this.#rounds++ : 0, joinRetry, lostRetry)
+    // A founding may be waiting for the name too.
+    const { joinRetry, claimRenew, lostRetry } = state.profile
+    const waitMs = backoffMs(
+      state.joined ? this.#rounds++ : 0,
+      joinRetry,
+      state.arbiter === null ? claimRenew : lostRetry,
+    )
     this.#timer = setTimeout(() => void this.#round(), jitter(waitMs))
     this.#timer.unref()
   }

@@ -8,3 +8,11 @@ export const LOOK = defineBuiltin({
   args: [['options?', unchecked<SnapshotOptions>()]],
   result: returns<DiscoverySnapshot>(),
 })
+
+/** Makes a root's machine the only elector. It returns before the election. */
+export const RESET_ARBITER = defineBuiltin({
+  name: 'resetArbiter',
+  needs: 'end',
+  args: [],
+  result: returns<void>(),
+})

@@ -7,8 +7,8 @@ import { PerActor } from '../../node/scopes/per-actor.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { InitialSync } from './initial-sync.ts'
-import type { PeerHint } from '../core/state/input.ts'
-import type { CoreState } from '../core/state/state.ts'
+import type { Input, PeerHint } from '../core/state/input.ts'
+import type { CoreOptions, CoreState } from '../core/state/state.ts'
 import type { Refusals } from './inbox.ts'
 import type { EarlyStream } from './neighbours.ts'
 import type { OwnMetadata } from './own-metadata.ts'
@@ -16,12 +16,18 @@ import type { Profile } from '../records/profile.ts'
 import type { LeadershipSnapshot } from './snapshot.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
-import type { VoteFile } from './vote-file.ts'
+import type { SeatFile } from './seat-file.ts'
 import type { Registry } from '../core/registry/registry.ts'
 import type { Adverts } from '../records/adverts.ts'
 import type { SignedRecord } from '../records/record.ts'
 import type { Ban } from '../records/ban.ts'
 import type { Event } from '../core/state/effect.ts'
+
+/** What a root needs for elections, besides the quorum. */
+export interface ElectionOptions extends Pick<CoreOptions, 'seeds' | 'isInvited' | 'resetAfterMs'> {
+  /** Absent if the root cannot vote. */
+  readonly seat?: SeatFile | 'memory' | undefined
+}
 
 export interface DiscoveryOptions {
   readonly network: Network
@@ -46,10 +52,10 @@ export interface DiscoveryOptions {
   /** The newest secret of the mesh, for a root that keeps a ledger of it. */
   readonly secret?: (() => Uint8Array) | undefined
   readonly rendezvous?: Rendezvous | undefined
-  /** The declared electorate: names of electors, or how many; default elastic. */
+  /** The declared electorate: names of electors, or how many. */
   readonly quorum?: readonly string[] | number | undefined
-  /** This root's vote file, in a declared electorate. */
-  readonly votes?: VoteFile | undefined
+  /** Roots only. */
+  readonly election?: ElectionOptions | undefined
   /** The highest term offset that this root's machine has seen. */
   readonly keptOffset?: number | undefined
   /** Whether the mesh may exist on other machines. The first arbiter then waits out its leases. */
@@ -155,8 +161,12 @@ export interface Discovery {
   unclaim(id: number): void
   /** Releases all claims except those whose work still runs. Their leases run out. Waits for an arbiter's answer. */
   releaseClaims(waitMs: number): Promise<void>
-  /** Announces that this actor has left. */
+  /** Tells the election of something that it cannot see. */
+  feed(input: Extract<Input, { type: 'seeds' | 'reset' | 'arbiterWork' }>): void
+  /** Announces that this actor has left. An elector does so only when it is off the roll. */
   leave(): void
+  /** Waits for that announcement, and makes it after this many milliseconds in any case. */
+  untilLeft(waitMs: number): Promise<void>
   close(): Promise<void>
 }
 

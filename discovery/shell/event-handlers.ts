@@ -16,6 +16,8 @@ export class EventHandlers {
   readonly #state: CoreState
   readonly #options: EventHandlersOptions
   readonly #joined = Promise.withResolvers<void>()
+  readonly #left = Promise.withResolvers<void>()
+  readonly left: Promise<void> = this.#left.promise
   readonly #log = areaLog('discovery')
   readonly arbiterChanges = new Ring<LeadershipSnapshot>({ maxItems: MAX_ARBITER_CHANGES })
 
@@ -34,7 +36,11 @@ export class EventHandlers {
     else if (event.type === 'down') this.#onDown(event)
     else if (event.type === 'electorate') this.#log.error(describeElectorate(event.problem, event.names))
     else if (event.type === 'arbiter') this.#recordLeader(event)
-    else if (event.type === 'grantsInDoubt') this.#log.warn(describeDoubt(event.name, 'this arbiter', event.missing))
+    else if (event.type === 'left') this.#left.resolve()
+    else if (event.type === 'reset')
+      this.#log.error(
+        'the electors were reset to this machine. If the missing ones still run, a claim now has two holders',
+      )
     else if (event.type === 'conflict')
       this.#log.error('another process is running with the identity of this actor: stop one of them')
     this.#log.trace(describe(event))
@@ -61,10 +67,10 @@ export class EventHandlers {
     })
   }
 
-  #recordLeader({ token, provisional }: Event & { readonly type: 'arbiter' }): void {
+  #recordLeader({ token }: Event & { readonly type: 'arbiter' }): void {
     const { registry, election } = this.#state
     const arbiter = token && { name: registry.get(token.peerId)?.name ?? '', id: token.peerId }
-    this.arbiterChanges.push({ since: Date.now(), term: token?.term ?? election.term, arbiter, provisional })
+    this.arbiterChanges.push({ since: Date.now(), term: token?.term ?? election.term, arbiter, provisional: false })
   }
 }
 
@@ -74,22 +80,14 @@ function describe(event: Event): string {
   return 'record' in event && event.record !== undefined ? `${event.type} ${event.record.name}` : event.type
 }
 
-/** The warning that a name is held while its arbiter misses roots. */
-export function describeDoubt(name: string, arbiter: string, missing: string): string {
-  const cure = "give singleton the option 'replicas', or declare electors with arbiter: { quorum }"
-  return `'${name}' may have a second holder, because ${arbiter} ${missing}. To prevent that, ${cure}`
-}
-
 /** The log message for an electorate problem. */
 function describeElectorate(problem: ElectorateProblem, names: readonly string[]): string {
   const who = names.map((name) => `'${name}'`).join(', ')
   switch (problem) {
     case 'differs':
       return `${who} has a different electorate: give every root of the mesh the same arbiter.quorum`
-    case 'crowded':
-      return `more roots than arbiter.quorum declares want to be electors (${who}): start no more than that until they have met, or give arbiter.quorum their names`
     case 'doubled':
-      return `another root is called ${who} like this elector and takes its seat: give each elector a unique name`
+      return `another root is called ${who} like this elector: give each elector a unique name`
     case 'incomplete':
       return `the electorate is not complete and has no arbiter: it waits for ${who === '' ? 'more electors' : who}; all electors must be online together once`
   }

@@ -2,6 +2,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { PROTOCOL } from '../../node/system/release-floor.ts'
 import type { VerifiedRecord } from '../core/registry/fact.ts'
 import { sameStrings, type Version } from '../core/registry/version.ts'
+import type { SeatState } from '../core/state/seat-state.ts'
 import { type Adverts, NO_ADVERTS } from '../records/adverts.ts'
 import type { Metadata } from '../records/metadata.ts'
 import type { DiscoveryOptions } from './discovery.ts'
@@ -23,12 +24,14 @@ type OwnRecordOptions = Pick<
 /** Builds and signs this actor's record. */
 export class OwnRecord {
   readonly #options: OwnRecordOptions
+  readonly #seat: Pick<SeatState, 'advert'> | undefined
   readonly #onChange: () => void
   #addresses: readonly string[]
   #adverts = NO_ADVERTS
 
   /** @param onChange called when there is something new to sign */
-  constructor(options: OwnRecordOptions, onChange: () => void) {
+  constructor(options: OwnRecordOptions, seat: Pick<SeatState, 'advert'> | undefined, onChange: () => void) {
+    this.#seat = seat
     this.#options = options
     this.#onChange = onChange
     this.#addresses = limitAddresses(options.self.addresses)
@@ -96,6 +99,7 @@ export class OwnRecord {
       modules,
       meta,
       protocol: PROTOCOL,
+      ...(this.#seat && { seat: this.#seat.advert }),
       ...(secret === undefined ? {} : { proof: proofOf(secret(), self.id) }),
     }
   }

@@ -13,9 +13,9 @@ import { EventHandlers } from './event-handlers.ts'
 import { CoreLoop, type OutwardEffect } from './core-loop.ts'
 import { hasSparseGossip, skipsTestDials } from '../core/state/economies.ts'
 import type { Event } from '../core/state/effect.ts'
-import type { DialOutcome, PeerHint } from '../core/state/input.ts'
+import type { DialOutcome, Input, PeerHint } from '../core/state/input.ts'
 import { encodeMessage } from '../core/state/messages.ts'
-import { declareQuorum, type PersistedVotes } from '../core/state/quorum.ts'
+import { declareQuorum } from '../core/state/quorum.ts'
 import { createCore, type CoreState } from '../core/state/state.ts'
 import { clockAfter } from '../core/state/term-offset.ts'
 import { repeatsDeaths } from '../core/swim/verdict.ts'
@@ -41,6 +41,7 @@ import type { Adverts } from '../records/adverts.ts'
 import { openRecord, type SignedRecord } from '../records/record.ts'
 import type { LeadershipSnapshot } from './snapshot.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
+import { SeatKeeper } from './seat-keeper.ts'
 import { SuspectInput } from './suspect-input.ts'
 import { newTraffic } from './traffic.ts'
 import { LocalRoots } from './local-roots.ts'
@@ -91,6 +92,7 @@ class Shell implements Discovery {
   readonly #gossipNeighbours: GossipNeighbours | undefined
   readonly #suspects: SuspectInput
   readonly #floor: Floor
+  readonly #seat: SeatKeeper
   readonly #record: OwnRecord
   readonly #listeners = new Set<(event: Observation) => void>()
   readonly #log = areaLog('discovery')
@@ -114,8 +116,14 @@ class Shell implements Discovery {
     this.mesh = options.mesh
     this.root = options.root
     this.inc = Math.max(Date.now(), options.parentInc ?? 0)
-    const { profile, quorum } = options
-    this.state = createCore({ profile, quorum: quorum === undefined ? undefined : declareQuorum(quorum) })
+    const { profile, quorum, election } = options
+    this.#seat = new SeatKeeper(election?.seat, options.self, (input) => this.#core.feed(input))
+    this.state = createCore({
+      ...election,
+      profile,
+      quorum: quorum === undefined ? undefined : declareQuorum(quorum),
+      seat: this.#seat.options,
+    })
     this.directory = this.state.registry
     const onTimer = followLiveness(options.network.liveness, this, () => this.#core.overdueMs())
     this.#core = new CoreLoop(this.state, (effect) => this.#perform(effect), onTimer)
@@ -125,7 +133,7 @@ class Shell implements Discovery {
     )
     this.#floor = new Floor(this, options.network, (record) => this.#core.feed({ type: 'tooOld', record }))
     this.metadata = options.metadata
-    this.#record = new OwnRecord(options, () => this.#core.feed({ type: 'changed' }))
+    this.#record = new OwnRecord(options, this.state.seat, () => this.#core.feed({ type: 'changed' }))
     this.#inbox = new Inbox({
       self: options.self.id,
       // Skip signature checks on records from the parent: it has verified them, and a child must trust it anyway.
@@ -213,7 +221,6 @@ class Shell implements Discovery {
       expectPeers: peers.length + searches > 0,
       searches,
       joinWait: this.#waitsBriefly() ? BRIEF_JOIN_WAIT_MS : undefined,
-      votes: this.#options.votes?.votes,
       resumed: identity.resumed,
       wallClock: clockAfter(this.#options.keptOffset ?? 0, Date.now()),
       keptOffset: this.#options.keptOffset,
@@ -361,8 +368,17 @@ class Shell implements Discovery {
     await pollUntil(() => !isPending() || performance.now() >= giveUpAt)
   }
 
+  feed(input: Input): void {
+    this.#core.feed(input)
+  }
+
   leave(): void {
     this.#core.feed({ type: 'leave' })
+  }
+
+  async untilLeft(waitMs: number): Promise<void> {
+    if (!this.state.leaving) await waitAtMost(waitMs, this.#handlers.left)
+    this.#core.feed({ type: 'leave', isUrgent: true })
   }
 
   async close(): Promise<void> {
@@ -380,7 +396,7 @@ class Shell implements Discovery {
     this.#gossip?.close()
     this.#unregister()
     await this.#options.rendezvous?.close()
-    await this.#options.votes?.close()
+    await this.#seat.close()
   }
 
   #unclaimIdle(): void {
@@ -434,7 +450,10 @@ class Shell implements Discovery {
         this.#core.feed({ type: 'own', own: this.#record.sign(effect, effect.status) })
         return
       case 'persist':
-        void this.#persist(effect.id, effect.votes)
+        void this.#seat.write(effect.stored, this.state.profile.lease)
+        return
+      case 'takeSeat':
+        void this.#seat.take(effect.from)
         return
       case 'emit':
         this.#onCoreEvent(effect.event)
@@ -450,18 +469,6 @@ class Shell implements Discovery {
       this.#gossip?.setSparse(hasSparseGossip(this.state))
     this.#handlers.handle(event)
     this.report(event)
-  }
-
-  async #persist(id: number, kept: PersistedVotes): Promise<void> {
-    const { votes } = this.#options
-    try {
-      if (votes === undefined) throw new Error('it has no vote file')
-      await votes.write(kept)
-      this.#core.feed({ type: 'persisted', id })
-    } catch (error) {
-      this.#log.error(`elector '${this.self.name}' does not vote: ${describeError(error)}`)
-      this.#core.feed({ type: 'persistFailed', id })
-    }
   }
 
   async #dial(peerId: string, addrs: readonly string[], within: number): Promise<void> {

@@ -107,20 +107,34 @@ export interface ArbiterSnapshot extends ActorRef {
   readonly incarnation: number
   /** Whether the arbiter took this snapshot. */
   readonly self: boolean
-  /** Whether the arbiter sees fewer than half of the roots that it saw before. */
+  /** Always false. */
   readonly provisional: boolean
 }
 
 /** The state of the election in a snapshot. */
 export interface ElectionSnapshot {
-  /** `elastic`: the oldest live roots elect; `quorum`: declared electors do. */
+  /** `elastic`: the arbiter chooses its electors; `quorum`: declared electors do. */
   readonly mode: 'elastic' | 'quorum'
   /** The highest term seen. */
   readonly term: number
-  /** The voters: peer ids of roots, or names of declared electors. Empty until declared electors have agreed. */
+  /** The voters: the peer ids of the `electors` that are in the mesh, or the names of all declared ones. */
   readonly committee: readonly string[]
+  /** The roll. Empty in a child, and before the mesh is founded. Missing in a snapshot of the last release. */
+  readonly electors?: readonly ElectorSnapshot[]
+  /** While a root knows no arbiter: who is missing, and what to do. Missing in a snapshot of the last release. */
+  readonly waits?: string | null
   /** The role of the actor that took the snapshot. */
   readonly role: 'arbiter' | 'candidate' | 'elector' | 'none'
+}
+
+/** A machine on the roll, or a declared elector. */
+export interface ElectorSnapshot {
+  /** The name of one of its roots. */
+  readonly name: string
+  /** The root that votes for it; null while none is in the mesh. */
+  readonly id: string | null
+  /** The address of its port. */
+  readonly address: string | null
 }
 
 /** A live actor in a snapshot. */
@@ -205,6 +219,6 @@ export interface LeadershipSnapshot {
   readonly term: number
   /** Null while there was no arbiter. */
   readonly arbiter: ActorRef | null
-  /** Whether the arbiter saw fewer than half of the roots that it saw before. */
+  /** Always false. */
   readonly provisional: boolean
 }

@@ -77,7 +77,7 @@ export class GuestView {
       profile: state.profile.name,
       self: { ...gateway, root: gateway.id, parent: null, incarnation: 0, ...health },
       arbiter: null,
-      election: { mode: 'elastic', term: 0, committee: [], role: 'none' },
+      election: { mode: 'elastic', term: 0, committee: [], electors: [], waits: null, role: 'none' },
       reigns: [],
       digest: createHash('sha256').update(versions).digest('hex').slice(0, 16),
       counts: { actors: all.length, roots: all.length, hidden: 0, ended: 0, suspects: 0, links: 0, dials: 0, lost: 0 },

@@ -66,7 +66,7 @@ export const namedMesh: Feature = {
 export const seedLookup: Feature<object, SeedSettings> = {
   async start({ seeds }) {
     if (seeds === undefined || seeds.places.length === 0) return undefined
-    return (await import('./seed-lookup.ts')).seedLookup(seeds.places)
+    return (await import('./seed-lookup.ts')).seedLookup(seeds)
   },
 }
 

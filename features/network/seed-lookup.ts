@@ -1,3 +1,7 @@
+import { isDeepStrictEqual } from 'node:util'
+import { seedsNow } from '../../discovery/seeds/describe-seeds.ts'
+import type { JoinSeeds } from '../../discovery/seeds/join-addresses.ts'
+import type { Discovery } from '../../discovery/shell/discovery.ts'
 import { expectSeeds } from '../../discovery/seeds/expect-seeds.ts'
 import { SeedWatch } from '../../discovery/seeds/seed-watch.ts'
 import { areaLog } from '../../node/actor/log.ts'
@@ -8,13 +12,24 @@ import { addRefusal } from '../../nursery/runtime/readiness.ts'
 const NEWCOMER_MS = 60_000
 
 /** Keeps looking for roots at the `join` addresses that have no peer id. Each has its own watch, so none delays another. */
-export function seedLookup(seeds: readonly string[]): FeatureHooks {
+export function seedLookup(join: JoinSeeds): FeatureHooks {
+  const seeds = join.places
   const watches = new Map<string, SeedWatch>()
   return {
     beforeJoin(runtime) {
       const { network, discovery } = runtime
       const isRefused = judgeRefusals(watches)
-      for (const seed of seeds) watches.set(seed, new SeedWatch({ network, discovery, seed, onRound: isRefused }))
+      const tellElection = seedTeller(discovery, join, watches)
+      const onRound = (): void => {
+        isRefused()
+        tellElection()
+      }
+      for (const seed of seeds) watches.set(seed, new SeedWatch({ network, discovery, seed, onRound }))
+      runtime.atEnd(
+        discovery.onEvent((event) => {
+          if ((event.type === 'up' || event.type === 'updated') && event.record.parent === undefined) tellElection()
+        }),
+      )
       const why = `the roots at ${seeds.join(', ')} refuse its secret, or are not greenroom`
       addRefusal(runtime, () => (isRefused() ? why : undefined))
       runtime.atEnd(() => {
@@ -33,6 +48,16 @@ export function seedLookup(seeds: readonly string[]): FeatureHooks {
         if (unanswered !== undefined)
           areaLog('discovery').warn(`this root starts alone, and keeps trying to join through ${seed}: ${unanswered}`)
     },
+  }
+}
+
+/** Returns a function that gives the election the seeds, if they have changed. */
+function seedTeller(discovery: Discovery, join: JoinSeeds, watches: ReadonlyMap<string, SeedWatch>): () => void {
+  const { state } = discovery
+  const startedAt = discovery.now()
+  return () => {
+    const seeds = seedsNow(state, join, (place) => watches.get(place)?.found, discovery.now() - startedAt)
+    if (!isDeepStrictEqual(seeds, state.election.seeds)) discovery.feed({ type: 'seeds', seeds })
   }
 }
 

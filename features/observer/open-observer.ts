@@ -3,7 +3,7 @@ import { FOREIGN_PEER, isForeignPeer } from '../../discovery/shell/foreign-peer.
 import { oldSecretAdvice } from '../../discovery/admission/join-requests.ts'
 import { addToAddressBook, type KeptRoot, readKeptSeeds } from '../../discovery/seeds/address-book.ts'
 import { identifyRoots } from '../../discovery/seeds/identify-roots.ts'
-import { endpointsOf } from '../../discovery/seeds/redial-known-roots.ts'
+import { endpointsOf } from '../../node/network/connections/multiaddrs.ts'
 import { type MeshFiles, readMesh } from '../../discovery/admission/mesh-files.ts'
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'
 import {

@@ -12,7 +12,8 @@ import type { SnapshotOptions } from '../../discovery/shell/snapshot.ts'
 import { serve } from '../../rpc/functions/define-builtin.ts'
 import { CHECK_CALL, DRAIN, INVOKE, INVOKE_STREAM } from '../../rpc/builtins.ts'
 import { BANS } from '../../discovery/admission/builtins.ts'
-import { LOOK } from '../../discovery/shell/builtins.ts'
+import { resetArbiter } from '../../discovery/arbiter/reset-arbiter.ts'
+import { LOOK, RESET_ARBITER } from '../../discovery/shell/builtins.ts'
 import { arbiterWorkers } from '../warn-idle-arbiter.ts'
 import {
   DRAIN_TREE,
@@ -66,6 +67,7 @@ export const core: Feature = {
         })),
     ),
     serve(LOOK, ({ discovery }, _peer, options) => takeSnapshot(discovery, (options ?? {}) as SnapshotOptions)),
+    serve(RESET_ARBITER, ({ discovery }) => resetArbiter(discovery)),
     serve(BANS, ({ options }) => options.files?.ledger.banned.map(bannedMemberOf) ?? []),
     serve(OBSERVE, (runtime, _peer, request) => observe(runtime, request)),
     serve(SET_LOG_LEVEL, (runtime, peer, level, forMs, as) => {

@@ -3,7 +3,7 @@ import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import type { PeerHint } from '../../discovery/core/state/input.ts'
 import type { InitialSync } from '../../discovery/shell/initial-sync.ts'
 import type { EarlyStream } from '../../discovery/shell/neighbours.ts'
-import type { VoteFile } from '../../discovery/shell/vote-file.ts'
+import type { ElectionOptions } from '../../discovery/shell/discovery.ts'
 import type { NetworkOptions } from '../../node/network/network-options.ts'
 import type { Network } from '../../node/network/network.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
@@ -58,8 +58,8 @@ export interface RuntimeOptions extends ActorSettings {
   readonly graceMs?: number | undefined
   /** Set for the root of a named mesh. */
   readonly files?: MeshFiles | undefined
-  /** Set in a root that can be one of the declared electors. */
-  readonly votes?: VoteFile | undefined
+  /** Roots only. */
+  readonly election?: ElectionOptions | undefined
   readonly join?: readonly PeerHint[] | undefined
   /** Further seeds, from the address book. Unlike `join`, they are seeds only at the start. */
   readonly remembered?: readonly PeerHint[] | undefined

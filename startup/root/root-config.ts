@@ -1,6 +1,6 @@
 import { checkArbiterOptions, mayVote } from '../../discovery/arbiter/arbiter-options.ts'
 import { checkMetadata } from '../../discovery/records/metadata.ts'
-import type { openVoteFile } from '../../discovery/shell/vote-file.ts'
+import type { VoteFileOptions } from '../../discovery/shell/vote-file.ts'
 import { setLogLevel } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
@@ -29,8 +29,9 @@ export interface RootConfig extends JoinTarget {
   readonly keepsIdentity: boolean
   /** Names the things that this root cannot share with its previous version, and waits for. */
   readonly locks: readonly string[]
-  /** Where votes are stored, if this root can be a declared elector. */
-  readonly voteFile: Parameters<typeof openVoteFile>[0] | undefined
+  /** Where this root's votes are stored: with its `machine`'s, in `memory`, or in a declared elector's file. */
+  readonly seat: 'machine' | 'memory' | VoteFileOptions | undefined
+  readonly resetAfterMs: number | undefined
 }
 
 /** Options that offer something to the mesh, which cannot reach a guest. */
@@ -89,7 +90,7 @@ export async function loadRootConfig(
     if (options[option] && options[option] !== 'fresh' && options[option] !== 'off') root.refuseInGuest(option)
   if (mesh === undefined && identity === 'kept')
     throw new InvalidArgument(`a kept identity is stored in a named mesh: give ${taker} a 'mesh' as well`)
-  const quorum = checkArbiterOptions(arbiter, mesh, taker)
+  const { quorum, resetAfterMs } = await checkArbiterOptions(arbiter, mesh, taker)
   const metadata = checkMetadata(options)
   return {
     mesh,
@@ -114,8 +115,20 @@ export async function loadRootConfig(
     ) as FeatureSettings,
     keepsIdentity: identity === 'kept',
     locks: isResident ? [] : locksOf(options, mayVote(quorum, name)),
-    voteFile: mesh !== undefined && mayVote(quorum, name) ? { mesh, name, stateDir: arbiter.stateDir } : undefined,
+    seat: seatOf(mesh, name, quorum, arbiter.stateDir),
+    resetAfterMs,
   }
+}
+
+function seatOf(
+  mesh: string | undefined,
+  name: string,
+  quorum: RootConfig['actor']['quorum'],
+  stateDir?: string,
+): RootConfig['seat'] {
+  if (mesh === undefined) return 'memory'
+  if (quorum === undefined) return 'machine'
+  return mayVote(quorum, name) ? { mesh, name, quorum, stateDir } : undefined
 }
 
 /** In a deployed folder, the host supplies the options that the program leaves out, and adds those of `--group`. */

@@ -3,6 +3,9 @@ import { joinRequestHandler } from '../../discovery/admission/join-requests.ts'
 import { type MeshFiles, openMesh, takeNewSecret } from '../../discovery/admission/mesh-files.ts'
 import { readKeptSeeds } from '../../discovery/seeds/address-book.ts'
 import { readHasMet } from '../../discovery/seeds/kept-values.ts'
+import { seedsAtStart } from '../../discovery/seeds/describe-seeds.ts'
+import type { ElectionOptions } from '../../discovery/shell/discovery.ts'
+import { openSeatFile } from '../../discovery/shell/seat-file.ts'
 import { openVoteFile } from '../../discovery/shell/vote-file.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
@@ -36,14 +39,16 @@ export async function startRoot(
     const seeds = await findSeeds(config)
     const { files, ...access } = await openAccess(config, rollback)
     const locks = await awaitLocks(config, files, teardown, startScope)
-    const votes = config.voteFile && (await openVoteFile(config.voteFile))
-    rollback.add(() => votes?.close())
+    const identity = await openIdentity(config.keepsIdentity ? files?.keyFor(config.actor.name) : undefined)
+    const seat = await openSeat(config, files, identity.peerId)
+    if (typeof seat === 'object') rollback.add(() => seat.close())
+    const hasJoin = typeof config.join !== 'string' && config.join.length > 0
     const features: SeedSettings = { ...config.features, seeds }
     const options: RuntimeOptions = {
       ...features,
       ...config.actor,
       ...access,
-      identity: await openIdentity(config.keepsIdentity ? files?.keyFor(config.actor.name) : undefined),
+      identity,
       network: { ...config.network, joinEndpoint: files && joinRequestHandler(files.ledger, files.invitations) },
       treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
       depth: 0,
@@ -51,7 +56,12 @@ export async function startRoot(
       ownsProcess,
       startScope,
       files,
-      votes,
+      election: {
+        seat,
+        seeds: hasJoin ? seedsAtStart(seeds) : undefined,
+        isInvited: files?.isInvited,
+        resetAfterMs: config.resetAfterMs,
+      },
     }
     const runtime = await startRuntime(options, teardown)
     for (const lock of locks) lock.offer(runtime)
@@ -60,6 +70,16 @@ export async function startRoot(
     await rollback.run()
     throw error
   }
+}
+
+async function openSeat(
+  { seat }: RootConfig,
+  files: MeshFiles | undefined,
+  peerId: string,
+): Promise<ElectionOptions['seat']> {
+  if (typeof seat === 'object') return await openVoteFile(seat, peerId)
+  if (seat !== 'machine') return seat
+  return await openSeatFile(files!.seat, peerId, async () => await readHasMet(files!.hasMet))
 }
 
 async function awaitLocks(

@@ -217,7 +217,7 @@ export async function announceActor(
     profile: profiles[options.profile],
     secret: options.files && (() => secrets.newest),
     quorum: options.quorum,
-    votes: options.votes,
+    election: options.election,
     keptOffset: options.files && (await readKeptOffset(options.files.termOffset)),
     rendezvous: options.files?.rendezvous,
     join: options.join,

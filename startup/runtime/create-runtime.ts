@@ -154,7 +154,8 @@ async function stopRuntime(
   // Clean-up code may have left new nurseries open. Their children get the usual time.
   for (const late of nurseries.keys()) late.scope.cancel(scope.reason)
   await holdableWait(2 * graceMs, Promise.all(nurseries.values()))
-  await discovery.releaseClaims(Math.min(CONFIRM_RELEASE_MS, leftMs() / 2, msUntilStopDeadline() / 2))
+  const spareMs = Math.min(leftMs(), msUntilStopDeadline()) / 2
+  await Promise.all([discovery.releaseClaims(Math.min(CONFIRM_RELEASE_MS, spareMs)), discovery.untilLeft(spareMs)])
   await runtime.history?.flush()
   // A busy parent needs time to read the last replies. Its shutdown escalation bounds this wait.
   await holdableWait(graceMs, rpc.close(options.graceMs))

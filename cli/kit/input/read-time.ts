@@ -1,13 +1,9 @@
 import { InvalidArgumentError } from 'commander'
-import parse from 'parse-duration'
+import { DURATIONS, describeAmbiguity, parseDuration } from '../../../node/input/duration.ts'
 import { unquote } from '../../../node/input/unquote.ts'
 
 /** The longest delay that Node's timers support. */
 const MOST_MS = 2 ** 31 - 1
-/** One amount of a duration, such as `1.5 hours`, with what may lead to the next. */
-const AMOUNT = /(\d+(?:\.\d+)?|\.\d+)\s*(\p{L}*)[\s,]*(?:and\s+)?/guy
-const ISO_DURATION = /^P((?:[\d.]+[WD])*)(?:T(.+))?$/i
-const DURATIONS = 'such as 500ms, 90s, 1.5h, 1h30m or 7d'
 const TIMES = '14:30, yesterday, 2026-03-01 or 2026-03-01T14:30'
 
 const CLOCK = String.raw`(\d\d?)(?::(\d\d)(?::(\d\d(?:[.,]\d+)?))?)?\s*([ap]m)?`
@@ -50,26 +46,8 @@ export function readExpiry(given: string): number {
   throw new InvalidArgumentError(`give a duration, ${DURATIONS}, or a date, such as 2026-03-01T14:30`)
 }
 
-/** The library skips what it does not understand and guesses missing units, so the form is checked here. */
-function durationOf(given: string): number | undefined {
-  const text = given.replace(ISO_DURATION, (_, days: string, time = '') => (days + String(time)).toLowerCase())
-  if (/^0+$/.test(text)) return 0
-  if (/^\d+:[0-5]\d$/.test(text)) throw ambiguous(text, 'hours and minutes, or minutes and seconds', '1h30m')
-  if (/\d,\d/.test(text)) throw ambiguous(text, 'a fraction or thousands', '1.5h or 1500ms')
-  if (!/^\d+:[0-5]\d:[0-5]\d$/.test(text) && !hasAmounts(text)) return undefined
-  const ms = Math.round(parse(text) ?? Number.NaN)
-  return Number.isSafeInteger(ms) ? ms : undefined
-}
-
-function hasAmounts(text: string): boolean {
-  const amounts = [...text.matchAll(AMOUNT)]
-  if (text === '' || amounts.map(([amount]) => amount).join('') !== text) return false
-  if (amounts.some(([, , unit]) => parse(`1${unit}`) === null)) return false
-  for (const [, count, unit] of amounts) {
-    if (unit === '') throw ambiguous(count!, 'any unit', `${count}s or ${count}m`)
-    if (unit === 'M' && amounts.length === 1) throw ambiguous(text, 'minutes or months', `${count}min or ${count}mo`)
-  }
-  return true
+function durationOf(text: string): number | undefined {
+  return parseDuration(text, ambiguous)
 }
 
 /**
@@ -124,5 +102,5 @@ function namedDate(text: string): number | undefined {
 }
 
 function ambiguous(text: string, meanings: string, example: string): InvalidArgumentError {
-  return new InvalidArgumentError(`${text} is ambiguous, because it could mean ${meanings}: write it like ${example}`)
+  return new InvalidArgumentError(describeAmbiguity(text, meanings, example))
 }

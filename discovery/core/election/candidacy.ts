@@ -1,101 +1,124 @@
-import {
-  committeeOf,
-  electorateOfClaims,
-  electorateOfVotes,
-  holderOf,
-  ownSeat,
-  promised,
-  promiseTo,
-} from '../state/electorate.ts'
-import type { Candidacy } from '../state/election-state.ts'
-import { persistVote } from '../state/persist.ts'
-import { flush, enqueueLeaderClaim } from '../state/outbox.ts'
-import { beginLeadership } from './leadership.ts'
-import { firstStanding } from './partition-weight.ts'
-import { rankOf } from './prefer-reachable.ts'
-import { setTimer, clearTimer, emit, ownRecord, send, type Step } from '../state/state.ts'
+import type { Candidacy, Electorate } from '../state/election-state.ts'
+import { electorateOfVotes } from '../state/electorate.ts'
+import { holderOf } from '../state/machines.ts'
 import type { Message } from '../state/messages.ts'
-import { chooseTermOffset } from '../state/term-offset.ts'
-import { majority } from '../state/token.ts'
+import { flush, enqueueLeaderClaim } from '../state/outbox.ts'
+import { profileNamed } from '../state/peer-profiles.ts'
+import { promised, promiseTo } from '../state/promises.ts'
+import { isQuorum, seatsOf } from '../state/roll.ts'
+import { setTimer, clearTimer, emit, ownRecord, send, type Step } from '../state/state.ts'
+import { chooseTermOffset, takeClock } from '../state/term-offset.ts'
+import { isComplete, mayFound, planFounding } from './founding.ts'
+import { beginLeadership } from './leadership.ts'
+import { holdsSeat, isVoteStored } from './seat.ts'
 
 /** Starts a candidacy with a PreVote round. */
-export function startPreVote(step: Step, committee: readonly string[]): void {
-  const { state, now } = step
-  const candidacy = newCandidacy(step, committee)
-  clearTimer(step, 'election')
-  setTimer(step, 'ballot', now + state.profile.ballot)
-  const { inc } = ownRecord(state)
-  sendToOthers(step, committee, { type: 'prevote', term: candidacy.term, inc, ...electorateOfVotes(state) })
-  countVotes(step, candidacy)
-}
-
-/** Starts a candidacy without a PreVote, after a handover (Raft's TimeoutNow). */
-export function campaignNow(step: Step, committee: readonly string[]): void {
-  const candidacy = newCandidacy(step, committee)
-  clearTimer(step, 'election')
-  becomeCandidate(step, candidacy)
-}
-
-/** Advances on a majority, and withdraws when a majority is impossible. */
-export function countVotes(step: Step, candidacy: Candidacy): void {
-  const { committee, granted, refused, phase } = candidacy
-  const needed = majority(committee.length)
-  if (granted.size >= needed) {
-    if (phase === 'asking') becomeCandidate(step, candidacy)
-    else becomeLeader(step, candidacy)
-  } else if (committee.length - refused.size < needed) {
-    withdraw(step, candidacy)
-    retry(step)
-  }
-}
-
-/** Requests votes. A declared elector must have persisted its own vote first. */
-export function requestVotes(step: Step, candidacy: Candidacy): void {
+export function startPreVote(step: Step, { kind, roll }: Electorate): void {
   const { state, now } = step
   const { election } = state
-  const { peerId, inc } = ownRecord(state)
-  const { term, committee } = candidacy
-  if (isBound(step)) {
-    withdraw(step, candidacy)
-    retry(step)
-    return
+  // A seat that is gone may have led in the next term. With a gap in the terms, no table of claims counts as complete.
+  const gap = kind === 'founding' && election.roll !== undefined ? 1 : 0
+  const candidacy: Candidacy = {
+    kind,
+    roll,
+    known: election.roll,
+    phase: 'asking',
+    term: election.term + gap + 1,
+    offset: election.offset,
+    round: 0,
+    granted: new Set(),
+    refused: new Set(),
+    isWriting: false,
+    isVouchedFor: false,
+    sentAt: now,
+    longest: profileNamed(state, roll.profile),
   }
-  candidacy.sentAt = now
-  candidacy.granted.add(ownSeat(state))
-  promiseTo(step, peerId, term)
-  const { ballot, lease } = state.profile
-  // Declared electors need time to persist their votes.
-  setTimer(step, 'ballot', now + (state.elector === undefined ? ballot : Math.max(ballot, lease / 2)))
-  const claim = election.claim ?? null
-  sendToOthers(step, committee, { type: 'vote', term, inc, claim, ...electorateOfVotes(state) })
-  countVotes(step, candidacy)
+  election.candidacy = candidacy
+  clearTimer(step, 'election')
+  beginRound(step, candidacy)
+}
+
+/** Advances on a quorum, and withdraws when a quorum is impossible. */
+export function countVotes(step: Step, candidacy: Candidacy): void {
+  const { state } = step
+  const { roll, granted, refused, phase, kind } = candidacy
+  const own = kind === 'committee' ? ownRecord(state).peerId : holdsSeat(step) && state.seat?.id
+  if (typeof own !== 'string' || !isQuorum(roll, (id) => !refused.has(id))) return giveUp(step, candidacy)
+  granted.add(own)
+  if (!isQuorum(roll, (id) => granted.has(id))) return
+  if (kind === 'founding' && !isEverybody(step, candidacy, own)) giveUp(step, candidacy)
+  else if (phase === 'asking') becomeCandidate(step, candidacy)
+  else if ((kind === 'committee' || isVoteStored(state)) && isRoundFresh(step, candidacy)) becomeLeader(step, candidacy)
+}
+
+/** The round is over. A slow disk gets another one, whose votes give a whole lease. */
+export function onBallotTimer(step: Step): void {
+  const { election, seat } = step.state
+  const { candidacy } = election
+  if (candidacy === undefined) return
+  const isSlow = candidacy.isWriting || seat?.writing !== undefined || !isRoundFresh(step, candidacy)
+  if (candidacy.phase === 'asking' || !isSlow || isBound(step)) return giveUp(step, candidacy)
+  candidacy.round++
+  beginRound(step, candidacy)
 }
 
 /** Abandons a candidacy and releases its voters. */
-export function withdraw(step: Step, { phase, term, granted }: Candidacy): void {
-  const { state } = step
-  const { election } = state
-  const { peerId } = ownRecord(state)
+export function withdraw(step: Step, candidacy: Candidacy): void {
+  const { election } = step.state
   election.candidacy = undefined
   clearTimer(step, 'ballot')
   // An arbiter that ran again still depends on its voters' promises.
-  if (phase === 'asking' || election.leadership !== undefined) return
-  if (election.promise?.to === peerId) election.promise = undefined
-  for (const seat of granted) sendTo(step, seat, { type: 'release', term })
+  if (candidacy.phase === 'asking' || election.leadership !== undefined) return
+  election.promises.delete(ownRecord(step.state).peerId)
+  sendToVoters(step, candidacy, { type: 'release', term: candidacy.term })
 }
 
-/** Schedules a retry after the members that have not tried yet. */
-export function retry(step: Step): void {
+/** Withdraws, and tries again after the others have had their turn. */
+export function giveUp(step: Step, candidacy: Candidacy): void {
   const { state, now, rng } = step
-  const rank = rankOf(state, committeeOf(state))
-  clearTimer(step, 'election')
-  setTimer(step, 'election', now + state.profile.rankDelay * (2 + rank + rng() * 4))
+  withdraw(step, candidacy)
+  setTimer(step, 'election', now + state.profile.rankDelay * (2 + rng() * 4))
 }
 
-/** Sends a message to a seat's holder, unless that is this root. */
-export function sendTo(step: Step, seat: string, message: Message): void {
-  const to = holderOf(step.state, seat)
-  if (to !== undefined && to !== ownRecord(step.state).peerId) send(step, to, message)
+function beginRound(step: Step, candidacy: Candidacy): void {
+  const { state, now } = step
+  const { election } = state
+  const { kind, phase, term, round, roll } = candidacy
+  const own = ownRecord(state)
+  candidacy.sentAt = now
+  candidacy.granted.clear()
+  candidacy.refused.clear()
+  candidacy.isWriting = false
+  if (phase === 'standing') promiseTo(step, own, term)
+  setTimer(step, 'ballot', now + state.profile.ballot)
+  sendToVoters(step, candidacy, {
+    type: phase === 'asking' ? 'prevote' : 'vote',
+    term,
+    inc: own.inc,
+    round,
+    claim: election.claim ?? null,
+    roll: kind === 'committee' ? undefined : election.roll,
+    founders: kind === 'founding' ? roll.seats.map(({ id }) => id) : undefined,
+    ...electorateOfVotes(state),
+  })
+  countVotes(step, candidacy)
+}
+
+function sendToVoters(step: Step, { roll }: Candidacy, message: Message): void {
+  // A root has no link to itself.
+  for (const { id } of seatsOf(roll)) send(step, holderOf(step.state, id)?.peerId ?? '', message)
+}
+
+/** Whether the votes would give a lease that outlasts the first heartbeat. They do not after a pause of this process. */
+function isRoundFresh({ state, now }: Step, { sentAt }: Candidacy): boolean {
+  return now < sentAt + state.profile.lease / 2
+}
+
+/** Whether a founding has all that it needs. The seeds may have changed since it began. */
+function isEverybody(step: Step, { granted, isVouchedFor }: Candidacy, own: string): boolean {
+  const founding = planFounding(step, own)
+  const isEntitled = isVouchedFor || mayFound(step.state, own, founding)
+  return isEntitled && isComplete(founding) && founding.founders.every((id) => granted.has(id))
 }
 
 /** Whether a promise forbids this root's candidacy. The arbiter itself may run again. */
@@ -104,70 +127,29 @@ function isBound(step: Step): boolean {
   return state.election.leadership === undefined && promised(step, ownRecord(state).peerId)
 }
 
-function newCandidacy({ state, now }: Step, committee: readonly string[]): Candidacy {
-  const candidacy: Candidacy = {
-    phase: 'asking',
-    term: state.election.term + 1,
-    offset: state.election.offset,
-    committee,
-    granted: new Set([ownSeat(state)]),
-    refused: new Set(),
-    sentAt: now,
-    longest: state.profile,
-  }
-  state.election.candidacy = candidacy
-  return candidacy
-}
-
-function sendToOthers(step: Step, committee: readonly string[], message: Message): void {
-  const own = ownSeat(step.state)
-  for (const seat of committee) if (seat !== own) sendTo(step, seat, message)
-}
-
 function becomeCandidate(step: Step, candidacy: Candidacy): void {
-  const { state } = step
-  const { election, elector } = state
+  const { state, now } = step
+  const { election } = state
   const { peerId, inc } = ownRecord(state)
-  const { term, granted, refused } = candidacy
-  if (
-    elector?.pendingWrite !== undefined ||
-    (election.voted !== undefined && term <= election.voted.term) ||
-    isBound(step)
-  ) {
-    // Since the PreVote, this root has voted for another candidate or acknowledged a late heartbeat.
-    withdraw(step, candidacy)
-    retry(step)
-    return
-  }
+  const { term, kind } = candidacy
+  // Since the PreVote, this root may have voted for another candidate or acknowledged a late heartbeat.
+  if (term <= (election.voted?.term ?? 0) || isBound(step)) return giveUp(step, candidacy)
   state.counters.elections++
   emit(step, { type: 'stands', term })
-  chooseTermOffset(election, step.now)
+  if (kind === 'founding') takeClock(election, now)
+  else chooseTermOffset(election, now)
   candidacy.offset = election.offset
   candidacy.phase = 'standing'
-  granted.clear()
-  refused.clear()
   election.term = Math.max(election.term, term)
   election.voted = { term, candidate: peerId, inc }
-  if (elector === undefined) requestVotes(step, candidacy)
-  else {
-    clearTimer(step, 'ballot')
-    persistVote(step, elector, term, { peerId, inc }, { do: 'stand', candidacy })
-  }
+  beginRound(step, candidacy)
 }
 
 function becomeLeader(step: Step, candidacy: Candidacy): void {
-  const { state } = step
-  const { election } = state
-  const { peerId, inc } = ownRecord(state)
-  const token = { term: candidacy.term, inc, peerId }
-  const before = election.claim?.held === true ? election.claim.token.peerId : undefined
-  // The voters may have acknowledged its heartbeats until now, even if none reached this root.
-  const former = before === undefined ? undefined : { peerId: before, until: step.now + state.profile.lease }
-  election.candidacy = undefined
-  election.rival = undefined
+  const { peerId, inc } = ownRecord(step.state)
+  step.state.election.candidacy = undefined
   clearTimer(step, 'ballot')
-  election.claim = { token, held: true, ...electorateOfClaims(state), ...firstStanding(step) }
-  election.leadership = beginLeadership(step, token, candidacy, former)
+  beginLeadership(step, { term: candidacy.term, inc, peerId }, candidacy)
   step.review = true
   enqueueLeaderClaim(step, 'mesh')
   flush(step)

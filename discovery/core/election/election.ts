@@ -1,159 +1,126 @@
 import { longerProfile } from '../../records/profile.ts'
-import { mergeLeaderClaim, arbiterOf } from './follow-leader.ts'
-import { startPreVote, countVotes, retry, campaignNow, withdraw } from './candidacy.ts'
-import {
-  boundUntil,
-  committeeOf,
-  electorateOfClaims,
-  electorateOfVotes,
-  holderOf,
-  isMember,
-  isSameElectorate,
-  promised,
-  promiseTo,
-  seatOf,
-  takesPart,
-} from '../state/electorate.ts'
-import type { Ballot, Heartbeat, HeartbeatAck, Handover, Release } from '../state/election-messages.ts'
-import type { Elector, Successor } from '../state/election-state.ts'
+import type { Ballot, HeartbeatAck, Handover, Release } from '../state/election-messages.ts'
+import type { Leadership } from '../state/election-state.ts'
+import { electorateOfClaims, isSameElectorate, reportProblem, takesPart } from '../state/electorate.ts'
+import { advertOf } from '../state/machines.ts'
 import type { Message } from '../state/messages.ts'
-import { rankOf, reachableSuccessor } from './prefer-reachable.ts'
-import { handOver, stepDown } from './step-down.ts'
 import { profileOf } from '../state/peer-profiles.ts'
-import type { Quorum } from '../state/quorum.ts'
-import { sendHeartbeat, onAcknowledged, reviewCommittee } from './leadership.ts'
-import { callRoll, reviewRoll, reportProblem } from './elector-roll.ts'
-import { reviewStanding, saysProvisional } from './partition-weight.ts'
+import { hasSeat, isNewer } from '../state/roll.ts'
 import { setTimer, clearTimer, emit, ownRecord, send, type CoreState, type Step } from '../state/state.ts'
-import { raiseTerm } from './terms.ts'
 import { compareTokens } from '../state/token.ts'
 import { sameStrings } from '../registry/version.ts'
+import { countVotes, giveUp, startPreVote, withdraw } from './candidacy.ts'
+import { reviewRoll } from './change-roll.ts'
+import { nominate } from './choose-seats.ts'
+import { mergeLeaderClaim, arbiterOf } from './follow-leader.ts'
+import { greetNewMembers, onAcknowledged, sendHeartbeat } from './leadership.ts'
+import { mergeRoll } from './learn-roll.ts'
+import { reviewCommittee, reviewMode } from './oldest-roots.ts'
+import { reviewReset } from './reset.ts'
+import { onSeatSaved, reviewSeat } from './seat.ts'
+import { reviewStanding } from './standing.ts'
+import { handOver, stepDown } from './step-down.ts'
+import { raiseTerm } from './terms.ts'
+import { answerWaiting } from './voter.ts'
 
 /*
- * Raft's leader election (Ongaro 2014) without the log: terms, one vote per term, PreVote and a lease. The leader is
- * the arbiter. In elastic mode the voters are the oldest live roots that a candidate sees when it starts, so each side
- * of a partition may elect an arbiter. In quorum mode they are the declared electors, so only one side can.
+ * Raft's leader election (Ongaro 2014): terms, one vote per term, PreVote and a lease. The leader is the arbiter, and its
+ * log has one entry, the roll of its electors. Only a quorum of the roll elects or sustains an arbiter, and verdicts play
+ * no part in that. So at most one side of a partition has one.
  */
 
-/** Reviews the election after roots, links or this actor's role changed. */
-export function reviewElection(step: Step): void {
-  const { state } = step
-  const { election } = state
-  if (!takesPart(state)) {
-    if (election.candidacy !== undefined) withdraw(step, election.candidacy)
-    if (election.leadership !== undefined) stepDown(step)
-    clearTimer(step, 'election')
-    return
+/** Reviews the election after roots, links or this actor's role changed. Returns whether it leads the roll that it wants. */
+export function reviewElection(step: Step): boolean {
+  const { state, now } = step
+  const { election, seat } = state
+  if (!takesPart(state)) return false
+  reviewMode(state)
+  election.vacantSince = arbiterOf(state) === null ? (election.vacantSince ?? now) : undefined
+  if (election.vacantSince === undefined) election.isResetDue = false
+  if (seat !== undefined) {
+    reviewSeat(step, seat)
+    reviewReset(step, seat)
+    reportNamesake(step)
   }
-  if (state.elector !== undefined && state.quorum !== undefined && !reviewElector(step, state.elector, state.quorum))
-    return
-  const committee = committeeOf(state)
-  const member = isMember(state, committee)
-  if (election.leadership !== undefined) {
-    if (!member) stepDown(step)
-    else {
-      reviewCommittee(step, election.leadership, committee)
-      reviewStanding(step, false)
-    }
-    return
+  dropOutdatedCandidacy(step)
+  if (election.leadership === undefined) {
+    reviewStanding(step, false)
+    return false
   }
-  if (election.candidacy !== undefined && !sameStrings(election.candidacy.committee, committee)) {
-    withdraw(step, election.candidacy)
-  }
-  if (!member) clearTimer(step, 'election')
-  else schedule(step)
+  election.founders = []
+  return govern(step, election.leadership)
 }
 
-/** Raft's election timeout: starts a candidacy unless a promise forbids it. */
+/** Ends this root's part in elections, when it leaves. */
+export function leaveElection(step: Step): void {
+  const { candidacy, leadership } = step.state.election
+  if (candidacy !== undefined) withdraw(step, candidacy)
+  if (leadership !== undefined) handOver(step, leadership)
+  clearTimer(step, 'election')
+  clearTimer(step, 'seat')
+}
+
 export function onElectionTimer(step: Step): void {
-  const { state } = step
-  const { candidacy, leadership } = state.election
-  if (!takesPart(state)) return
-  if (state.elector !== undefined && !state.elector.settled) {
-    if (state.elector.pendingWrite === undefined) callRoll(step, state.elector)
-    // A failed write of the roll is tried again.
-    step.review = true
-    return
-  }
-  const committee = committeeOf(state)
-  if (candidacy !== undefined || leadership !== undefined || !isMember(state, committee)) return
-  if (promised(step, ownRecord(state).peerId)) schedule(step)
-  else if (mayHaveArbiter(state)) retry(step)
-  else startPreVote(step, committee)
-}
-
-/** The votes did not come in time. */
-export function onBallotTimer(step: Step): void {
-  const { candidacy } = step.state.election
-  if (candidacy === undefined) return
-  withdraw(step, candidacy)
-  retry(step)
+  if (takesPart(step.state)) reviewStanding(step, true)
 }
 
 /** Counts a vote. */
 export function onBallot(step: Step, from: string, message: Ballot & Pick<Message, 'offset'>): void {
   const { state } = step
   const { election } = state
-  if (!isSameElectorate(step, from, message.electorate, electorateOfVotes(state).electorate)) return
+  if (!isSameElectorate(step, from, message.electorate)) return
   raiseTerm(step, message.seen)
   mergeLeaderClaim(step, message.claim)
+  mergeRoll(step, from, message)
+  dropOutdatedCandidacy(step)
   const { candidacy, leadership } = election
-  if (message.type === 'voted' && message.granted && (candidacy ?? leadership?.token)?.term !== message.term) {
-    // Release a voter whose vote came too late.
-    send(step, from, { type: 'release', term: message.term })
-  }
-  if (candidacy === undefined || candidacy.term !== message.term) return
-  const seat = seatOf(state, candidacy.committee, from)
-  if (seat === undefined) {
-    state.counters.foreignVotes++
-    return
-  }
-  if ((message.type === 'prevoted') !== (candidacy.phase === 'asking')) return
-  if (candidacy.phase === 'standing' && message.granted && (message.offset ?? 0) > candidacy.offset) {
-    // An earlier arbiter may have used the voter's offset. The next candidacy has it.
-    candidacy.granted.add(seat)
-    withdraw(step, candidacy)
-    retry(step)
-    return
-  }
-  if (message.granted) {
-    candidacy.granted.add(seat)
+  const { type, term, granted, round = 0, offset = 0 } = message
+  // Release a voter whose vote came too late. An arbiter needs its promise.
+  if (type === 'voted' && granted && candidacy?.term !== term && leadership === undefined)
+    send(step, from, { type: 'release', term })
+  if (candidacy?.term !== term || (type === 'prevoted') !== (candidacy.phase === 'asking')) return
+  const id = seatBehind(state, from, message, candidacy.kind === 'committee')
+  if (round !== candidacy.round || id === undefined || !hasSeat(candidacy.roll, id)) return
+  // An earlier arbiter may have used the voter's offset. The next candidacy has it.
+  if (type === 'voted' && granted && offset > candidacy.offset) return giveUp(step, candidacy)
+  if (granted) {
+    candidacy.granted.add(id)
+    candidacy.isVouchedFor ||= message.vouches === true
     candidacy.longest = longerProfile(candidacy.longest, profileOf(state, from) ?? state.profile)
-  } else candidacy.refused.add(seat)
+  } else if (message.isWriting === true) candidacy.isWriting = true
+  else candidacy.refused.add(id)
   countVotes(step, candidacy)
 }
 
-/** Acknowledges a heartbeat, promising not to vote for another candidate for one lease. */
-export function onHeartbeat(step: Step, from: string, { token, beat, electorate, standing }: Heartbeat): void {
-  const { state, now } = step
-  const { election } = state
-  if (token.peerId !== from || ownRecord(state).parent !== undefined) return
-  mergeLeaderClaim(step, { token, held: true, electorate, standing }, from)
-  const { claim } = election
-  if (claim === undefined || compareTokens(claim.token, token) !== 0 || claim.electorate !== electorate) return
-  if (!claim.held) {
-    // This term is known to be over, so notify the sender.
-    send(step, from, { type: 'facts', facts: [], claim })
-    return
-  }
-  election.quietUntil = now + state.profile.lease
-  if (promised(step, from)) return
-  promiseTo(step, from, token.term)
-  send(step, from, { type: 'beaten', token, beat })
+export function onHeartbeatAck(step: Step, from: string, ack: HeartbeatAck): void {
+  const { state } = step
+  const { leadership, retiringSince } = state.election
+  if (leadership === undefined || compareTokens(leadership.token, ack.token) !== 0) return
+  const id = seatBehind(state, from, ack, leadership.isCommittee)
+  if (id === undefined) return
+  const before = leadership.acked.get(id)
+  onAcknowledged(step, leadership, id, ack)
+  // This seat's word on the roll counts only in a later term.
+  if ((ack.voted ?? 0) > leadership.token.term && raiseTerm(step, ack.voted!)) runAgain(step, leadership)
+  const isNews = before?.stored?.serial !== ack.stored?.serial || before?.stored?.term !== ack.stored?.term
+  if (isNews || retiringSince !== undefined) step.review = true
 }
 
-export function onHeartbeatAck(step: Step, from: string, { token, beat }: HeartbeatAck): void {
-  const { leadership } = step.state.election
-  if (leadership === undefined || compareTokens(leadership.token, token) !== 0) return
-  onAcknowledged(step, leadership, from, beat)
+/** Goes on with what has waited for a write of the seat's file. */
+export function onPersisted(step: Step, isSaved: boolean): void {
+  const { election } = step.state
+  onSeatSaved(step, isSaved)
+  dropOutdatedCandidacy(step)
+  if (election.candidacy?.phase === 'standing') countVotes(step, election.candidacy)
+  answerWaiting(step)
 }
 
 /** A candidate or arbiter releases this root from its promise. */
 export function onRelease(step: Step, from: string, { term }: Release): void {
   const { election } = step.state
   // A delayed release must not cancel a newer promise.
-  if (election.promise?.to === from && election.promise.term <= term) {
-    election.promise = undefined
+  if ((election.promises.get(from)?.term ?? Infinity) <= term) {
+    election.promises.delete(from)
     step.review = true
   }
   const { claim } = election
@@ -162,39 +129,23 @@ export function onRelease(step: Step, from: string, { term }: Release): void {
   }
 }
 
-/** Starts a candidacy at once, as the leaving arbiter's only chosen successor. */
+/** Stands at once, as the arbiter's only chosen successor. */
 export function onHandover(step: Step, from: string, { token, electorate }: Handover): void {
   const { state } = step
-  const { election } = state
   if (token.peerId !== from) return
   mergeLeaderClaim(step, { token, held: false, electorate }, from)
-  const { claim, leadership, candidacy } = election
-  if (claim === undefined || claim.held || compareTokens(claim.token, token) !== 0 || leadership !== undefined) return
-  const committee = committeeOf(state)
-  if (!takesPart(state) || !isMember(state, committee) || promised(step, ownRecord(state).peerId)) return
-  if (candidacy !== undefined) withdraw(step, candidacy)
-  campaignNow(step, committee)
+  const { claim } = state.election
+  if (claim?.held === false && compareTokens(claim.token, token) === 0 && takesPart(state)) reviewStanding(step, true)
 }
 
 export function onHeartbeatTimer(step: Step): void {
-  const { leadership, candidacy, offset } = step.state.election
+  const { election } = step.state
+  const { leadership } = election
   if (leadership === undefined) return
-  const peerId = reachableSuccessor(step, leadership)
-  if (peerId !== undefined) {
-    giveWay(step, { peerId, token: leadership.token })
-    return
-  }
-  reviewStanding(step, true)
   sendHeartbeat(step, leadership)
   // A mesh that began later has joined this one. A new term puts this arbiter's tokens above that mesh's.
-  if (offset > leadership.offset && candidacy === undefined) startPreVote(step, leadership.committee)
-}
-
-function giveWay(step: Step, successor: Successor): void {
-  const { election } = step.state
-  election.gaveWay = { count: election.gaveWay.count + 1, at: step.now }
-  stepDown(step)
-  handOver(step, successor)
+  if (election.offset > leadership.offset) runAgain(step, leadership)
+  if (election.leadership === leadership) govern(step, leadership)
 }
 
 /** Steps down if the lease has expired. Runs before every input, so a process pause cannot be missed. */
@@ -214,52 +165,62 @@ export function isArbiter({ election }: CoreState, now: number): boolean {
   return election.leadership !== undefined && now < election.leadership.leaseUntil
 }
 
-/** Emits an event when the arbiter or its `provisional` flag changed. */
+/** Emits an event when the arbiter has changed. */
 export function reviewArbiter(step: Step): void {
   const { state } = step
   const token = arbiterOf(state)
   const before = state.arbiter
-  const provisional = token !== null && saysProvisional(state)
-  const same = token === before || (token !== null && before !== null && compareTokens(token, before) === 0)
-  if (same && provisional === state.provisional) return
+  if (token === before || (token !== null && before !== null && compareTokens(token, before) === 0)) return
   state.arbiter = token
-  state.provisional = provisional
-  const self = token !== null && token.peerId === ownRecord(state).peerId
-  emit(step, { type: 'arbiter', token, self, provisional })
+  emit(step, { type: 'arbiter', token, self: token?.peerId === ownRecord(state).peerId })
 }
 
-/** Whether this root is still checking if it was cut off from a mesh that has an arbiter. */
-function mayHaveArbiter({ sample, elector }: CoreState): boolean {
-  return sample !== undefined && elector === undefined
-}
-
-/** Older members get a head start, so there is usually one candidate at a time. */
-function schedule(step: Step): void {
-  const { state, now, rng } = step
-  const { election, profile } = state
-  if (election.candidacy !== undefined) return
-  const own = ownRecord(state).peerId
-  const committee = committeeOf(state)
-  const rank = rankOf(state, committee)
-  const bound = boundUntil(step, own)
-  const due = state.timers.get('election')
-  if (now >= bound && committee.length === 1 && !mayHaveArbiter(state)) {
-    startPreVote(step, committee)
-    return
+/** Keeps the roll up to date, and hands over once it has no seat for this machine. Returns whether it is up to date. */
+function govern(step: Step, leadership: Leadership): boolean {
+  const { election, seat } = step.state
+  if (leadership.isCommittee) reviewCommittee(step, leadership)
+  else if (seat === undefined || seat.turn === 0 || election.roll !== leadership.roll) stepDown(step)
+  else {
+    const nominees = nominate(step, leadership)
+    if (!sameStrings(nominees, leadership.nominees)) step.review = true
+    leadership.nominees = nominees
+    // A candidacy counts on the roll that it began with.
+    const isWanted = election.candidacy === undefined && reviewRoll(step, leadership, seat.id)
+    const isOff = leadership.settled === leadership.roll && !hasSeat(leadership.roll, seat.id)
+    if (isOff && election.retiringSince === undefined) handOver(step, leadership)
+    else greetNewMembers(step, leadership)
+    return isWanted
   }
-  const at = Math.max(now, bound) + profile.rankDelay * (rank + rng())
-  // Never postpone the timer, or a busy mesh could delay it for ever. If it fires early it is set again.
-  if (due === undefined || due > at) setTimer(step, 'election', at)
+  return false
 }
 
-/** Returns whether the declared electorate is settled. */
-function reviewElector(step: Step, elector: Elector, quorum: Quorum): boolean {
-  const { state } = step
-  const { name, peerId } = ownRecord(state)
-  if (elector.roll?.includes(name) === true && holderOf(state, name) !== peerId)
-    reportProblem(step, elector, 'doubled', [name])
-  if (elector.settled) return true
-  if (state.election.leadership !== undefined) stepDown(step)
-  reviewRoll(step, elector, quorum)
-  return false
+function runAgain(step: Step, { roll, isCommittee }: Leadership): void {
+  if (step.state.election.candidacy === undefined && !step.state.timers.has('election'))
+    startPreVote(step, { kind: isCommittee ? 'committee' : 'roll', roll })
+}
+
+/** Withdraws if this root has learnt of a newer roll than it began with, or must elect in another way. */
+function dropOutdatedCandidacy(step: Step): void {
+  const { candidacy, roll, hasCommittee } = step.state.election
+  if (candidacy === undefined) return
+  if (isNewer(roll, candidacy.known) || hasCommittee !== (candidacy.kind === 'committee')) giveUp(step, candidacy)
+}
+
+/** The seat for which a root has answered. */
+function seatBehind(
+  state: CoreState,
+  from: string,
+  { seat }: Pick<Ballot, 'seat'>,
+  isCommittee: boolean,
+): string | undefined {
+  if (isCommittee) return from
+  return state.election.olderRoots.has(from) ? advertOf(state, state.registry.get(from))?.id : seat
+}
+
+function reportNamesake(step: Step): void {
+  const { quorum, registry, election, seat } = step.state
+  const { name, peerId } = ownRecord(step.state)
+  const youngest = quorum && registry.find(name).findLast(({ parent }) => parent === undefined)
+  if (youngest !== undefined && youngest.peerId !== peerId && hasSeat(election.roll, seat?.id))
+    reportProblem(step, 'doubled', [name])
 }

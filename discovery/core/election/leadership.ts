@@ -1,20 +1,17 @@
 import { shorterProfile, type Profile } from '../../records/profile.ts'
-import { shortestProfileWith } from '../state/peer-profiles.ts'
-import { holderOf, ownSeat, seatOf } from '../state/electorate.ts'
-import type { Heartbeat } from '../state/election-messages.ts'
-import type { Candidacy, Leadership } from '../state/election-state.ts'
+import type { HeartbeatAck } from '../state/election-messages.ts'
+import type { Acknowledgement, Candidacy, Leadership } from '../state/election-state.ts'
+import { electorateOfClaims } from '../state/electorate.ts'
+import { holderOf } from '../state/machines.ts'
+import { profileNamed, shortestProfileWith } from '../state/peer-profiles.ts'
+import { hasSeat, isQuorum, isSameRoll, seatsOf } from '../state/roll.ts'
 import { setTimer, setTimerBy, ownRecord, send, type CoreState, type Step } from '../state/state.ts'
-import { majority, type Token } from '../state/token.ts'
-import { sameStrings } from '../registry/version.ts'
+import type { Token } from '../state/token.ts'
+import { holdsSeat } from './seat.ts'
 
 /*
- * The arbiter sends heartbeats, and leads while a majority of its committee acknowledges them (Raft's CheckQuorum). Its
- * lease runs from sending a heartbeat and the followers' promises from receiving it, so the promises always end later.
- *
- * The committee changes as roots come and go. New members may still be bound to another arbiter, so a new committee
- * sustains the lease only after its majority has acknowledged. Until then the old one does, for at most two leases.
- * Without this rule, two arbiters led one committee in simulation. A new committee also waits while it contains a
- * previous arbiter that was declared dead and may still hold a lease.
+ * The arbiter sends heartbeats, and leads while a quorum of its roll acknowledges them (Raft's CheckQuorum). Its lease
+ * runs from sending a heartbeat and the followers' promises from receiving it, so the promises always end later.
  */
 
 /** Tolerated difference in clock rates. @limit Internal */
@@ -22,130 +19,109 @@ import { sameStrings } from '../registry/version.ts'
 export const CLOCK_MARGIN = 0.01
 
 /** Starts leading. Votes count as acknowledgements from the time that they were requested. */
-export function beginLeadership(
-  step: Step,
-  token: Token,
-  { committee, granted, sentAt, longest, offset }: Candidacy,
-  former: Leadership['former'],
-): Leadership {
-  const { state } = step
-  const leadership: Leadership = {
+export function beginLeadership(step: Step, token: Token, candidacy: Candidacy): void {
+  const { state, now } = step
+  const { election } = state
+  const { kind, granted, sentAt, longest, offset } = candidacy
+  const roll = { ...candidacy.roll, term: token.term + offset, serial: 0 }
+  if (kind !== 'committee') election.roll = roll
+  election.leadership = {
     token,
     offset,
-    committee,
-    pending: undefined,
-    unsettledSince: undefined,
+    since: now,
+    isFirst: election.claim === undefined && hadNoArbiter(state, candidacy),
+    isContinued: election.leadership !== undefined,
+    roll,
+    settled: candidacy.roll,
+    isCommittee: kind === 'committee',
+    outdatedSince: undefined,
+    nominees: [],
+    metAt: undefined,
     heartbeat: 0,
     sentAt: new Map(),
-    acked: new Map([...granted].map((seat) => [seat, { sentAt, profile: profileWith(state, seat) }])),
+    asked: new Set(),
+    acked: new Map([...granted].map((id) => [id, { sentAt, profile: profileWith(state, id) }])),
     leaseUntil: 0,
     shortest: state.profile,
     longest,
-    former,
   }
-  sendHeartbeat(step, leadership)
-  return leadership
+  election.claim = { token, held: true, ...electorateOfClaims(state) }
+  sendHeartbeat(step, election.leadership)
 }
 
-/** Sends a heartbeat to the committee and schedules the next. */
+/** Declared electors that have met know that from their files. A machine that has no ties to others sees all its roots. */
+function hadNoArbiter({ quorum, claims }: CoreState, { term, roll }: Candidacy): boolean {
+  if (quorum !== undefined) return term === 1 && (!claims.mayHaveRival || quorum.size > 1)
+  return !claims.mayHaveRival && (term === 1 || seatsOf(roll).length === 1)
+}
+
+/** Sends a heartbeat to the electors and the nominees, and schedules the next. */
 export function sendHeartbeat(step: Step, leadership: Leadership): void {
   const { state, now } = step
-  leadership.heartbeat++
-  leadership.sentAt.set(leadership.heartbeat, now)
-  leadership.sentAt.delete(leadership.heartbeat - state.limits.heartbeats)
-  const own = ownRecord(state).peerId
-  const members = peersOf(state, membersOf(leadership))
-  const beat = { type: 'beat', token: leadership.token, beat: leadership.heartbeat, ...sideOf(state) } as const
-  for (const to of members) if (to !== own) send(step, to, beat)
-  leadership.shortest = shortestProfileWith(state, members)
+  const { token, roll, acked, asked, isCommittee } = leadership
+  const beat = ++leadership.heartbeat
+  leadership.sentAt.set(beat, now)
+  leadership.sentAt.delete(beat - state.limits.heartbeats)
+  const own = isCommittee ? token.peerId : holdsSeat(step) && state.seat?.id
+  if (typeof own === 'string') acked.set(own, { sentAt: now, profile: state.profile })
+  asked.clear()
+  for (const [id, to] of membersOf(state, leadership)) {
+    const news = isCommittee || isSameRoll(roll, acked.get(id)?.stored) ? {} : { roll }
+    if (state.links.has(to)) asked.add(to)
+    send(step, to, { type: 'beat', token, beat, ...electorateOfClaims(state), ...news })
+  }
+  const electors = seatsOf(roll).flatMap(({ id }) => holderOf(state, id)?.peerId ?? [])
+  const allowed = profileNamed(state, leadership.settled.profile)
+  leadership.shortest = shorterProfile(shortestProfileWith(state, electors), allowed)
   measureLease(step, leadership)
   setTimer(step, 'beat', now + leadership.shortest.heartbeat)
 }
 
-export function onAcknowledged(step: Step, leadership: Leadership, from: string, beat: number): void {
-  const sentAt = leadership.sentAt.get(beat)
-  const member = seatOf(step.state, [...membersOf(leadership)], from)
-  if (member === undefined) step.state.counters.foreignVotes++
-  if (sentAt === undefined || member === undefined) return
-  const latest = Math.max(sentAt, leadership.acked.get(member)?.sentAt ?? sentAt)
-  leadership.acked.set(member, { sentAt: latest, profile: profileWith(step.state, member) })
-  confirm(step, leadership)
+/** Sends a heartbeat at once if a member has become reachable since the last. */
+export function greetNewMembers(step: Step, leadership: Leadership): void {
+  const isNew = (peerId: string): boolean => step.state.links.has(peerId) && !leadership.asked.has(peerId)
+  if (membersOf(step.state, leadership).values().some(isNew)) sendHeartbeat(step, leadership)
+}
+
+export function onAcknowledged(step: Step, leadership: Leadership, id: string, ack: HeartbeatAck): void {
+  const { state } = step
+  const { roll, nominees, acked, token } = leadership
+  const sentAt = leadership.sentAt.get(ack.beat)
+  if (!hasSeat(roll, id) && !nominees.includes(id)) return
+  if (sentAt === undefined || sentAt < (acked.get(id)?.sentAt ?? sentAt)) return
+  // A seat that has voted in a later term may help to elect a root that lacks this roll.
+  const stored = (ack.voted ?? 0) > token.term ? undefined : ack.stored
+  acked.set(id, { sentAt, profile: profileWith(state, id), stored })
   measureLease(step, leadership)
 }
 
-/** Handles a change of committee. */
-export function reviewCommittee(step: Step, leadership: Leadership, committee: readonly string[]): void {
-  if (sameStrings(committee, leadership.committee)) {
-    leadership.pending = undefined
-    leadership.unsettledSince = undefined
-  } else if (leadership.pending === undefined || !sameStrings(committee, leadership.pending.committee)) {
-    leadership.pending = { committee, since: step.now }
-    leadership.unsettledSince ??= step.now
-    confirm(step, leadership)
-    sendHeartbeat(step, leadership)
-  }
-  const members = membersOf(leadership)
-  for (const member of leadership.acked.keys()) if (!members.has(member)) leadership.acked.delete(member)
-  measureLease(step, leadership)
-}
-
-function confirm(step: Step, leadership: Leadership): void {
-  const { pending } = leadership
-  if (pending === undefined) return
-  const own = ownSeat(step.state)
-  let agreed = 0
-  for (const member of pending.committee) {
-    if (member === own || (leadership.acked.get(member)?.sentAt ?? -Infinity) >= pending.since) agreed++
-  }
-  if (agreed < majority(pending.committee.length) || mayStillLead(step, leadership.former, pending.committee)) return
-  leadership.committee = pending.committee
-  leadership.pending = undefined
-  leadership.unsettledSince = undefined
-}
-
-/** Whether the previous arbiter is back in the committee and its lease may still be valid. */
-function mayStillLead({ now }: Step, former: Leadership['former'], committee: readonly string[]): boolean {
-  return former !== undefined && now < former.until && committee.includes(former.peerId)
-}
-
-/** The lease lasts while a majority, including the arbiter, is bound by its promises. */
+/** The lease lasts while a quorum is bound by its promises. */
 function measureLease(step: Step, leadership: Leadership): void {
-  const { state, now } = step
-  const { lease } = state.profile
-  const own = ownSeat(state)
-  const endOf = (sentAt: number, profile: Profile): number => sentAt + profile.lease * (1 - CLOCK_MARGIN)
-  const ends = leadership.committee.map((member) => {
-    if (member === own) return endOf(now, state.profile)
-    const ack = leadership.acked.get(member)
-    if (ack === undefined) return -Infinity
+  const { now } = step
+  const { roll, acked } = leadership
+  const endOf = (ack: Acknowledgement | undefined): number =>
+    ack === undefined ? -Infinity : ack.sentAt + ack.profile.lease * (1 - CLOCK_MARGIN)
+  for (const [id, ack] of acked) {
+    const end = endOf(ack)
+    if (end > leadership.leaseUntil && isQuorum(roll, (other) => endOf(acked.get(other)) >= end))
+      leadership.leaseUntil = end
     // The member may no longer be in the registry.
-    if (now < endOf(ack.sentAt, ack.profile)) leadership.shortest = shorterProfile(leadership.shortest, ack.profile)
-    return endOf(ack.sentAt, ack.profile)
-  })
-  ends.sort((a, b) => b - a)
-  const decisive = ends[majority(leadership.committee.length) - 1] ?? -Infinity
-  const leaseUntil = Math.min(decisive, endOf((leadership.unsettledSince ?? Infinity) + lease, state.profile))
-  leadership.leaseUntil = leaseUntil
-  if (now < leaseUntil) setTimerBy(step, 'lease', leaseUntil)
-}
-
-function profileWith(state: CoreState, seat: string): Profile {
-  // A seat without a holder has an unknown profile.
-  return shortestProfileWith(state, [holderOf(state, seat) ?? ''])
-}
-
-function peersOf(state: CoreState, seats: Iterable<string>): string[] {
-  return [...seats].flatMap((seat) => holderOf(state, seat) ?? [])
-}
-
-/** The leader claim's fields that every heartbeat carries. */
-function sideOf({ election: { claim } }: CoreState): Pick<Heartbeat, 'electorate' | 'standing'> {
-  return {
-    ...(claim?.electorate === undefined ? {} : { electorate: claim.electorate }),
-    ...(claim?.standing === undefined ? {} : { standing: claim.standing }),
+    if (now < end && hasSeat(roll, id)) leadership.shortest = shorterProfile(leadership.shortest, ack.profile)
   }
+  if (now < leadership.leaseUntil) setTimerBy(step, 'lease', leadership.leaseUntil)
 }
 
-function membersOf({ committee, pending }: Leadership): ReadonlySet<string> {
-  return new Set([...committee, ...(pending?.committee ?? [])])
+/** By seat: the other roots that get heartbeats. */
+export function membersOf(state: CoreState, { roll, nominees }: Leadership): Map<string, string> {
+  const members = new Map<string, string>()
+  for (const id of [...seatsOf(roll).map((seat) => seat.id), ...nominees]) {
+    const peerId = holderOf(state, id)?.peerId
+    if (peerId !== undefined && peerId !== ownRecord(state).peerId) members.set(id, peerId)
+  }
+  return members
+}
+
+function profileWith(state: CoreState, id: string): Profile {
+  // A seat without a holder has an unknown profile.
+  return shortestProfileWith(state, [holderOf(state, id)?.peerId ?? ''])
 }

@@ -3,18 +3,17 @@ import { profileNamed, profileOf } from '../state/peer-profiles.ts'
 import { incarnationKey, type Claimant, type Entry, type ClaimTable, type Party } from '../state/claim-state.ts'
 import { compareFences, compareTokens, type Fence, type Token } from '../state/token.ts'
 import type { Answer, ClaimHandover, Claims, ClaimHolder, ClaimAnswers, ClaimRequest } from '../state/claim-messages.ts'
-import { setTimer, setTimerBy, clearTimer, emit, ownRecord, send, type Step } from '../state/state.ts'
-import { missingRoots } from './missing-roots.ts'
+import { setTimer, setTimerBy, clearTimer, send, type Step } from '../state/state.ts'
 import { hasEnoughCallers, noteReplica, notifyVoters, tallyFor } from './tally.ts'
 
 /*
  * The arbiter's side of claims. The claim table is soft state, which a new arbiter rebuilds from renewals. It grants no
  * free name until all leases from earlier arbiters have expired (the grace period of NFSv4, RFC 8881 section 8.4.2,
  * with the leases of Gray and Cheriton, SOSP 1989). By then every holder has renewed or dropped its claim. So nothing
- * is replicated, and successive arbiters cannot grant a name twice, however many committee members fail.
+ * is replicated, and successive arbiters cannot grant a name twice, however many electors fail.
  *
- * With mixed profiles, a reply limits the lease to the shortest profile in the committee. Some voter of every later
- * arbiter has sustained this one, so a grace period of the voters' longest profile outlasts the lease.
+ * With mixed profiles, a reply limits the lease to the shortest profile among the electors, and to that of the roll. So
+ * a grace period of the roll's profile outlasts the lease.
  */
 
 /** A reply to a claimant. `via` is the next hop, which may be this actor. */
@@ -23,11 +22,11 @@ export interface Reply {
   readonly message: ClaimAnswers
 }
 
-/** Sends the grants to possible successors, unless there are too many or the grace period is still running. */
+/** Sends the grants to possible successors, unless there are too many. They go on with its grace period. */
 export function sendClaimHandover(step: Step, token: Token, peerIds: ReadonlySet<string>): void {
-  const { claims, limits } = step.state
+  const { claims, limits, election, profile } = step.state
   const { table } = claims
-  if (table === undefined || compareTokens(table.token, token) !== 0 || step.now < table.openAt) return
+  if (table === undefined || compareTokens(table.token, token) !== 0) return
   const grants: ClaimHolder[] = []
   for (const { holder } of table.names.values()) {
     if (holder?.fence === undefined) continue
@@ -35,7 +34,11 @@ export function sendClaimHandover(step: Step, token: Token, peerIds: ReadonlySet
     grants.push({ actor: party.actor, life: party.life, id, name, fence, round: party.round, replica })
   }
   if (grants.length > limits.handedClaims) return
-  for (const peerId of peerIds) send(step, peerId, { type: 'books', token, grants, released: table.released })
+  const openIn = Math.ceil(Math.max(0, table.openAt - step.now))
+  const clearIn = Math.ceil(Math.max(table.clearAt - step.now, election.works === 0 ? 0 : profile.lease))
+  const books = { type: 'books', token, grants, released: table.released, openIn, clearIn } as const
+  // The last release would skip the rest of the grace period.
+  for (const peerId of peerIds) if (openIn === 0 || !election.olderRoots.has(peerId)) send(step, peerId, books)
 }
 
 /** Stores a leaving arbiter's grants, in case this actor succeeds it. */
@@ -43,7 +46,7 @@ export function onClaimHandover(step: Step, from: string, handover: ClaimHandove
   const { claims, election } = step.state
   const { claim } = election
   if (handover.token.peerId !== from || claim === undefined || compareTokens(claim.token, handover.token) !== 0) return
-  claims.inherited = handover
+  claims.inherited = { ...handover, at: step.now }
 }
 
 /** Opens a new claim table when this actor has become the arbiter. */
@@ -60,8 +63,8 @@ export function reviewClaimTable(step: Step): void {
   const { token } = leadership
   if (table !== undefined && compareTokens(table.token, token) === 0) return
   if (table !== undefined && table.token.peerId === token.peerId && table.token.inc === token.inc) {
-    // The terms are consecutive, so the table is still complete.
-    if (table.token.term + 1 === token.term) {
+    // Nobody else has led in between, so the table is still complete.
+    if (leadership.isContinued || table.token.term + 1 === token.term) {
       table.token = token
       table.offset = leadership.offset
       table.serial = 0
@@ -99,7 +102,7 @@ export function handleRenewal(step: Step, via: string, message: Claims): Reply[]
     grantNext(step, table, claimant.name, toNotify)
   }
   setTimerBy(step, 'claimTable', party.expiresAt)
-  return answerAll(step, table, toNotify, leadership.shortest.name)
+  return answerAll(table, toNotify, leadership.shortest.name)
 }
 
 /** Expires leases, and grants the names that waited for the grace period. */
@@ -112,26 +115,26 @@ export function sweepClaims(step: Step): Reply[] {
   for (const party of table.parties.values()) if (now >= party.expiresAt) remove(step, table, party, toNotify)
   if (now >= table.openAt) for (const name of table.names.keys()) grantNext(step, table, name, toNotify)
   armNext(step, table)
-  return answerAll(step, table, toNotify, leadership.shortest.name)
+  return answerAll(table, toNotify, leadership.shortest.name)
 }
 
 function open(step: Step): void {
   const { state, now } = step
   const { leadership } = state.election
   if (leadership === undefined) return
-  const { token } = leadership
-  // Declared electors that have met know from their files whether there was an earlier term.
-  const first = token.term === 1 && (!state.claims.mayHaveRival || (state.quorum?.size ?? 0) > 1)
+  const { token, isFirst } = leadership
   const { inherited } = state.claims
   state.claims.inherited = undefined
   const complete = inherited !== undefined && inherited.token.term + 1 === token.term
-  // A predecessor that was wrongly declared dead may lead for another lease, and renew claims until its end.
+  // The further lease leaves time for the work of the last holders to stop.
   const { claimLease, lease } = leadership.longest
+  const unknown = isFirst ? { at: now } : { at: now, openIn: lease + claimLease, clearIn: lease }
+  const { at, openIn = 0, clearIn = isFirst ? 0 : lease } = complete ? inherited : unknown
   const table: ClaimTable = {
     token,
     offset: leadership.offset,
-    openAt: first || complete ? now : now + lease + claimLease,
-    clearAt: first ? now : now + lease,
+    openAt: at + openIn,
+    clearAt: at + clearIn,
     serial: 0,
     parties: new Map(),
     names: new Map(),
@@ -293,23 +296,11 @@ function entryOf(table: ClaimTable, { name, over }: Claimant): Entry | undefined
   return over === undefined ? table.names.get(keyOf(name)) : undefined
 }
 
-function answerAll(step: Step, table: ClaimTable, parties: ReadonlySet<Party>, profile: ProfileName): Reply[] {
-  // With declared electors, no other side grants anything.
-  const missing = (step.state.quorum === undefined ? missingRoots(step.state, step.now) : undefined) ?? null
-  if (missing === null) table.hasWarned = false
-  else for (const party of parties) warnOfGrant(step, table, party, missing)
-  return [...parties].map((party) => answer(table, party, profile, missing))
+function answerAll(table: ClaimTable, parties: ReadonlySet<Party>, profile: ProfileName): Reply[] {
+  return [...parties].map((party) => answer(table, party, profile))
 }
 
-/** Holders warn too, but they may be on other machines. */
-function warnOfGrant(step: Step, table: ClaimTable, { actor, claims }: Party, missing: string): void {
-  const held = claims.values().find(({ fence, replica }) => fence !== undefined && replica === undefined)
-  if (held === undefined || table.hasWarned === true || actor === ownRecord(step.state).peerId) return
-  table.hasWarned = true
-  emit(step, { type: 'grantsInDoubt', name: held.name, missing })
-}
-
-function answer(table: ClaimTable, party: Party, profile: ProfileName, missing: string | null): Reply {
+function answer(table: ClaimTable, party: Party, profile: ProfileName): Reply {
   const answers = [...party.claims.values()].map((claimant): Answer => {
     const { id, fence, over } = claimant
     const holder = table.names.get(keyOf(claimant.name))?.holder?.party.actor ?? null
@@ -322,7 +313,7 @@ function answer(table: ClaimTable, party: Party, profile: ProfileName, missing: 
     return entry === undefined ? [] : [tallyFor(entry, claimant, table.released)]
   })
   const { via, actor, life, round } = party
-  const message = { type: 'granted', actor, life, round, arbiter: table.token, answers, profile, missing } as const
+  const message = { type: 'granted', actor, life, round, arbiter: table.token, answers, profile } as const
   return { via, message: tallies.length === 0 ? message : { ...message, tallies } }
 }
 

@@ -132,10 +132,7 @@ export function onClaimAnswers(step: Step, message: ClaimAnswers): void {
   if (step.now >= sentAt + agreed.claimLease) return
   claims.ackedAt = sentAt
   claims.ackedRound = message.round
-  claims.ackedBy = message.arbiter
   claims.agreed = agreed
-  if (claims.missing !== message.missing) emit(step, { type: 'arbiterMisses' })
-  claims.missing = message.missing
   for (const answer of message.answers) {
     const claim = claims.own.get(answer.id)
     if (claim === undefined) continue

@@ -3,8 +3,8 @@ import type { Change } from '../registry/change.ts'
 import { ownRecord, type CoreState, type Step } from '../state/state.ts'
 
 /*
- * A root cannot tell whether the roots that it misses have ended, or have a mesh of their own that grants the same
- * names. It can only say so. Of two sides, one has at most half of the roots, or has never met a root that it was told of.
+ * A root cannot tell whether the roots that it misses have ended, or have a mesh of their own that a topic's
+ * messages do not reach. It can only say so. Of two sides, one has at most half of the roots, or has never met a root that it was told of.
  *
  * A root that comes after a loss does not count at first, or a short job would make a majority of any side. Once it has
  * stayed for a while, it is taken to replace a lost one.
@@ -20,10 +20,10 @@ export function missingRoots(state: CoreState, now: number): string | undefined 
     return `misses ${absent} of the ${absent + present} roots that it knew`
   // A root that has found another arbiter has found a mesh, whatever has become of its other seeds.
   if (missingSeeds.size === 0 || (arbiter !== null && arbiter.peerId !== ownRecord(state).peerId)) return undefined
-  return `misses ${[...missingSeeds].join(' and ')}`.slice(0, state.limits.missingText)
+  return `misses ${[...missingSeeds].join(' and ')}`
 }
 
-/** Follows a change to a root. Call it before the time of a death is noted. */
+/** Follows a change to a root. */
 export function noteMissing({ state, now }: Step, change: Change): void {
   const { missing, newcomers, lostAt } = state.election.view
   const { peerId, inc } = change.record
@@ -42,6 +42,7 @@ export function noteMissing({ state, now }: Step, change: Change): void {
     missing.add(peerId)
   evictOldest(missing, state.limits.lost)
   if (missing.size === 0) newcomers.clear()
+  if (change.type === 'down' && change.why === 'dead') state.election.view.lostAt = now
 }
 
 function settledNewcomers({ election, profile }: CoreState, now: number): string[] {

@@ -49,7 +49,7 @@ export const coreLimits = {
   dials: 3,
   /** Consecutive refused dials after which a root is declared dead. */
   refusals: 3,
-  /** Members of the committee that elects the arbiter. */
+  /** The oldest roots, which elect the arbiter in a mesh with the last release. */
   committee: 5,
   /** How far peers may raise the term within one lease. */
   termJump: 2 ** 20,
@@ -71,8 +71,6 @@ export const coreLimits = {
   replicas: 100,
   /** Released holders with `replicas` that an arbiter remembers. The voters of others wait out their promises. */
   releases: 128,
-  /** Characters in which an arbiter says which roots it misses. */
-  missingText: 256,
   /** Return routes kept for forwarded claims. */
   claimRoutes: 10_000,
   /** Grants handed to a successor. With more, the successor starts with a grace period instead. */

@@ -90,8 +90,6 @@ export interface ClaimAnswers {
   readonly profile: ProfileName
   /** One for each claim with `replicas`. Absent if there is no such claim. */
   readonly tallies?: readonly Tally[] | undefined
-  /** Which roots the arbiter misses, if they may grant the same names; else null. */
-  readonly missing: string | null
 }
 
 /** A granted name. */
@@ -113,6 +111,10 @@ export interface ClaimHandover {
   readonly grants: readonly ClaimHolder[]
   /** The last fences with `replicas` whose holders have released the name. */
   readonly released: readonly Fence[]
+  /** What is left of its grace period, in milliseconds. */
+  readonly openIn?: number | undefined
+  /** The milliseconds until no work of `runOnArbiter` can be running. Default: a lease. */
+  readonly clearIn?: number | undefined
 }
 
 export function encodeClaimHandover({ token, grants, ...rest }: ClaimHandover): unknown {
@@ -136,7 +138,8 @@ function encodeWant({ id, name, fence, waited, replica }: ClaimRequest): unknown
 }
 
 export function encodeClaimAnswers({ arbiter, answers, ...rest }: ClaimAnswers): unknown {
-  return { ...rest, arbiter: encodeToken(arbiter), answers: answers.map(encodeAnswer) }
+  // The last release requires `missing`.
+  return { ...rest, arbiter: encodeToken(arbiter), answers: answers.map(encodeAnswer), missing: null }
 }
 
 function encodeAnswer(answer: Answer): unknown {

@@ -62,12 +62,8 @@ export class ClaimState {
   /** When the latest acknowledged round was sent: a lease counts from here. */
   ackedAt = -Infinity
   ackedRound = 0
-  /** The arbiter that acknowledged it. */
-  ackedBy: Token | undefined
   /** The shorter of this actor's profile and the one in that reply. It sets the lease and the renewal interval. */
   agreed: Profile | undefined
-  /** What that reply said of the roots that its arbiter misses. */
-  missing: string | null = null
   /** By normalised name. */
   readonly voters = new Map<string, Voter>()
   /** Whether a request or a vote waits for the next renewal. */
@@ -79,8 +75,8 @@ export class ClaimState {
   /** When a renewal was last sent or queued for a remote arbiter. */
   passedAt = -Infinity
   table: ClaimTable | undefined
-  /** The grants that a leaving arbiter handed over. */
-  inherited: ClaimHandover | undefined
+  /** The grants that a leaving arbiter handed over, and when. */
+  inherited: (ClaimHandover & { readonly at: number }) | undefined
   /** Whether a mesh that this root does not know of may hold leases. */
   mayHaveRival = false
 }
@@ -143,8 +139,6 @@ export interface ClaimTable {
   released: readonly Fence[]
   /** How many claims there are. */
   size: number
-  /** Whether the arbiter has warned of the roots that it misses now. */
-  hasWarned?: boolean
 }
 
 /** A map key for one incarnation of an actor. */

@@ -1,7 +1,7 @@
 import type { ActorRecord, ActorStatus } from '../../records/record.ts'
 import type { TimerName } from './input.ts'
 import type { Facts, Message } from './messages.ts'
-import type { PersistedVotes } from './quorum.ts'
+import type { StoredSeat } from './seat-state.ts'
 import type { Change } from '../registry/change.ts'
 import type { Fence, Token } from './token.ts'
 import type { ClaimLimit } from './claim-messages.ts'
@@ -19,7 +19,7 @@ export type Effect =
   /** Feed a `timer` input at this time on the core's clock. Replaces the timer of the same name. */
   | { readonly type: 'setTimer'; readonly name: TimerName; readonly at: number }
   | { readonly type: 'clearTimer'; readonly name: TimerName }
-  /** Sign this actor's current record with this version and status, and answer with `own`. */
+  /** Sign this actor's current record with this version and status, and the seat's `advert`, and answer with `own`. */
   | {
       readonly type: 'sign'
       readonly inc: number
@@ -27,17 +27,18 @@ export type Effect =
       readonly seq: number
       readonly status: ActorStatus
     }
-  /** Replace the stored votes. Answer with `persisted` once they are flushed, or `persistFailed`. One at a time. */
-  | { readonly type: 'persist'; readonly id: number; readonly votes: PersistedVotes }
+  /** Replace the seat's file, and answer with `persisted`. One at a time. */
+  | { readonly type: 'persist'; readonly stored: StoredSeat }
+  /** Take the machine's seat if the root `from` has it, or none that runs. Answer with `seatFound`. */
+  | { readonly type: 'takeSeat'; readonly from: string }
   | { readonly type: 'emit'; readonly event: Event }
 
 /**
  * - `differs`: the named roots have another electorate.
- * - `crowded`: there are more electors than declared.
  * - `doubled`: two live roots have this elector's name.
  * - `incomplete`: a new electorate waits for the named roots, or for any if none are named.
  */
-export type ElectorateProblem = 'differs' | 'crowded' | 'doubled' | 'incomplete'
+export type ElectorateProblem = 'differs' | 'doubled' | 'incomplete'
 
 /** How a claim ended. */
 export type ClaimLoss = 'fenced' | 'lease' | 'released'
@@ -47,8 +48,10 @@ export type Event =
   | Change
   /** The first sync is complete. `alone` means that there was no peer to sync with. */
   | { readonly type: 'joined'; readonly alone: boolean }
-  /** The arbiter changed; `token` is null while there is none. See `Standing` for `provisional`. */
-  | { readonly type: 'arbiter'; readonly token: Token | null; readonly self: boolean; readonly provisional: boolean }
+  /** The arbiter changed; `token` is null while there is none. */
+  | { readonly type: 'arbiter'; readonly token: Token | null; readonly self: boolean }
+  /** This root has made its machine the only seat. */
+  | { readonly type: 'reset' }
   /** The declared electors cannot vote. */
   | { readonly type: 'electorate'; readonly problem: ElectorateProblem; readonly names: readonly string[] }
   /** A claim was granted. */
@@ -64,10 +67,6 @@ export type Event =
       readonly holder: string | null
     }
   | { readonly type: 'claimRefused'; readonly id: number; readonly limit: ClaimLimit }
-  /** The arbiter of this actor's claims has begun or ceased to miss roots. */
-  | { readonly type: 'arbiterMisses' }
-  /** This arbiter grants a name to another actor while it misses roots. */
-  | { readonly type: 'grantsInDoubt'; readonly name: string; readonly missing: string }
   /** The final messages of a leaving actor are sent, so its streams may be closed. */
   | { readonly type: 'left' }
   /** `by` suspects a root. */

@@ -1,30 +1,45 @@
 import type { Profile } from '../../records/profile.ts'
-import type { RollEntry } from './election-messages.ts'
-import type { PersistedVotes, Quorum } from './quorum.ts'
+import type { ActorRecord } from '../../records/record.ts'
+import type { Roll, RollVersion } from './roll.ts'
+import type { Seeds } from './seat-state.ts'
 import type { LeaderClaim, Token } from './token.ts'
 
-/** A candidacy; its committee is fixed when it begins. */
-export interface Candidacy {
+/** Who would elect a candidate. */
+export interface Electorate {
+  /** `committee` is that of the oldest roots; see `oldest-roots.ts`. */
+  readonly kind: 'roll' | 'founding' | 'committee'
+  readonly roll: Roll
+}
+
+/** A candidacy; its electors are fixed when it begins. */
+export interface Candidacy extends Electorate {
+  /** The newest roll that the candidate knew. */
+  readonly known: Roll | undefined
   phase: 'asking' | 'standing'
   readonly term: number
   /** The term offset when the candidacy left its PreVote. */
   offset: number
-  /** Seats: peer ids of an elastic committee, names of declared electors. */
-  readonly committee: readonly string[]
+  round: number
+  /** The seats that have answered in this round. */
   readonly granted: Set<string>
   readonly refused: Set<string>
-  /** When the votes were asked for: a won lease counts from here. */
+  /** Whether a voter of this round is storing its vote. */
+  isWriting: boolean
+  isVouchedFor: boolean
+  /** When the round began: a won lease counts from here. */
   sentAt: number
-  /** The longest profile among the voters so far. A voter may be gone from the registry when the election is won. */
+  /** The longest profile among the roll's and the voters' so far. */
   longest: Profile
 }
 
 /** A vote or a reply to a heartbeat. */
-interface Acknowledgement {
+export interface Acknowledgement {
   /** When the request was sent. */
   readonly sentAt: number
   /** The shorter of the member's and the arbiter's profile. The member's promise lasts at least for its lease. */
   readonly profile: Profile
+  /** The roll on the member's disk. */
+  readonly stored?: RollVersion | undefined
 }
 
 /** The state that only the arbiter has (Raft's leader state). */
@@ -32,85 +47,42 @@ export interface Leadership {
   readonly token: Token
   /** The term offset of its fencing tokens. */
   readonly offset: number
-  /** The committee whose majority sustains the lease: the one that voted, or a later one that has acknowledged. */
-  committee: readonly string[]
-  /** A changed committee that has not acknowledged yet. */
-  pending: { readonly committee: readonly string[]; readonly since: number } | undefined
-  /** Since when the registry has shown another committee than the confirmed one. */
-  unsettledSince: number | undefined
+  readonly since: number
+  /** Whether the mesh has had no arbiter before, and whether this root was the last one until now. */
+  readonly isFirst: boolean
+  readonly isContinued: boolean
+  /** The roll whose quorum sustains the lease. */
+  roll: Roll
+  /** The last roll that a quorum has stored outside a change; at first the one that elected it. */
+  settled: Roll
+  /** Whether that roll is the committee of the oldest roots, and since when the registry has shown another. */
+  isCommittee: boolean
+  outdatedSince: number | undefined
+  /** The seats that get heartbeats because the roll has room. */
+  nominees: readonly string[]
+  /** When it first saw another machine. */
+  metAt: number | undefined
   heartbeat: number
   readonly sentAt: Map<number, number>
-  /** By committee member: its last acknowledgement. */
+  /** The roots that have got the last heartbeat. */
+  readonly asked: Set<string>
+  /** By seat: its last acknowledgement. */
   readonly acked: Map<string, Acknowledgement>
   leaseUntil: number
-  /** The shortest profile in the committee. It sets the heartbeat interval, and the longest lease of a claim. */
+  /** The shortest profile among the electors. It sets the heartbeat interval, and the longest lease of a claim. */
   shortest: Profile
-  /** The longest profile among the voters. No earlier arbiter granted a longer lease, since one of them sustained it. */
+  /** No earlier arbiter has granted a longer lease than this profile's. */
   readonly longest: Profile
-  /** The previous arbiter and the end of its lease, which was not awaited because it was declared dead. */
-  readonly former: { readonly peerId: string; readonly until: number } | undefined
 }
 
-/** The root that an arbiter hands over to, and the token that it has resigned. */
-export interface Successor {
-  readonly peerId: string
-  readonly token: Token
-}
-
-/** Another elector's roll entry, received in this incarnation. */
-interface Heard extends RollEntry {
-  readonly peerId: string
-}
-
-/** A vote file write in progress, and the action that follows it. */
-export interface PendingWrite {
-  readonly id: number
-  readonly votes: PersistedVotes
-  readonly next:
-    | { readonly do: 'agree' | 'settle' }
-    | { readonly do: 'stand'; readonly candidacy: Candidacy }
-    | { readonly do: 'vote'; readonly to: string; readonly term: number }
-}
-
-/** A root's state in a declared electorate. */
-export class Elector {
-  /** The names of the electors, which may exclude this root. */
-  roll: readonly string[] | undefined
-  settled = false
-  /** The highest term in which an earlier incarnation may have voted. */
-  floor = 0
-  /** No votes before this time, because an earlier process's promises are unknown. */
-  awakeAt = -Infinity
-  /** Roll call answers by name, until the roll is settled. */
-  readonly heard = new Map<string, Heard>()
-  /** Peers that were asked since the last round. */
-  readonly asked = new Set<string>()
-  /** The votes on disk. */
-  persisted: PersistedVotes | undefined
-  pendingWrite: PendingWrite | undefined
-  writes = 0
-  /** The last reported problem, to avoid repeating it. */
-  lastReported = ''
-
-  constructor({ electors }: Quorum) {
-    this.roll = electors
-  }
-}
-
-/** Tracks the number of visible roots, to detect a partition. */
+/** Tracks the roots that have gone missing. See `leases/missing-roots.ts`. */
 class View {
-  /** Roots in the last stable view, minus those that left voluntarily. */
-  stable = 0
-  /** The roots that were declared dead, and were not seen to exit. See `leases/missing-roots.ts`. */
+  /** The roots that were declared dead, and were not seen to exit. */
   readonly missing = new Set<string>()
   /** When each other root has come since. */
   readonly newcomers = new Map<string, number>()
   /** When a root was last declared dead. */
   lostAt = -Infinity
-  /** The minimum root count in the current and previous time windows. */
-  least = 0
-  leastBefore = 0
-  windowAt = -Infinity
 }
 
 export class Election {
@@ -128,21 +100,42 @@ export class Election {
   voted: { readonly term: number; readonly candidate: string; readonly inc: number } | undefined
   /** The highest leader claim accepted. */
   claim: LeaderClaim | undefined
-  /** A promise not to vote for another candidate before `until`. */
-  promise: { readonly to: string; readonly term: number; readonly until: number } | undefined
+  /** By receiver: a promise not to vote for another candidate before `until`. */
+  readonly promises = new Map<string, { readonly inc: number; readonly term: number; readonly until: number }>()
   /** No candidacy before this time, because the arbiter was recently heard from. */
   quietUntil = -Infinity
-  /** No votes or acknowledgements before this time. */
-  awakeAt = -Infinity
+  /** The arbiter that last sent a heartbeat, and until when it may count on this root. */
+  beaten: { readonly by: string; readonly until: number } | undefined
   candidacy: Candidacy | undefined
   leadership: Leadership | undefined
-  /** A higher claim from the smaller side of a healed partition. It is not followed before `until`. */
-  rival: { readonly claim: LeaderClaim; readonly until: number } | undefined
-  /** The root that a leaving arbiter hands over to. */
-  successor: Successor | undefined
-  /** How often this root has handed over to one that is easier to reach, and when it last did. */
-  gaveWay = { count: 0, at: -Infinity }
+  /** The newest roll that this root knows. */
+  roll: Roll | undefined
+  /** By seat: the visible roots of its machine, oldest first. */
+  readonly machines = new Map<string, readonly ActorRecord[]>()
+  /** By seat: when its connection was closed. See `election/closed-seats.ts`. */
+  readonly closedAt = new Map<string, number>()
+  /** Undefined without the option `join`. */
+  seeds: Seeds | undefined
+  /** Whether this machine has joined by an invitation. */
+  isInvited = false
+  /** The seats that this root has asked to found with it. */
+  founders: readonly string[] = []
+  /** Since when no arbiter has been known. */
+  vacantSince: number | undefined
+  /** Whether an operator has asked for a reset. */
+  isResetDue = false
+  /** Since when this root has been on its way out. */
+  retiringSince: number | undefined
+  /** The calls of `runOnArbiter` whose work has not ended. */
+  works = 0
+  /** The visible roots of the last release, and whether the oldest roots elect for their sake. */
+  readonly olderRoots = new Set<string>()
+  hasCommittee = false
+  /** No votes in that committee before this time. */
+  awakeAt = -Infinity
   readonly view = new View()
   /** Roots already reported for having another electorate. */
   readonly foreignPeers = new Set<string>()
+  /** The last reported problem, to avoid repeating it. */
+  lastReported = ''
 }

@@ -1,108 +1,66 @@
+import type { ElectorateProblem } from './effect.ts'
+import { holderOf, stayersOf } from './machines.ts'
 import { hashOfRoll } from './quorum.ts'
-import { emit, ownRecord, type CoreState, type Step } from './state.ts'
+import { hasSeat, isQuorum, seatsOf } from './roll.ts'
+import { emit, ownRecord, type CoreState, type Moment, type Step } from './state.ts'
 
-/*
- * The committee elects the arbiter. In an elastic electorate it is the oldest live roots, and a seat is a peer id. In a
- * declared electorate it is the electors of the roll, and a seat is a name, so it survives a change of peer id.
- */
+/** The roots of a seated machine that keep a link to the seat's holder, to take over from it. */
+const HEIRS = 3
 
-/** Only roots that have joined and are not leaving take part in elections. */
+/** Only roots that have joined and have not left take part in elections. */
 export function takesPart(state: CoreState): boolean {
-  const own = ownRecord(state)
-  return own.parent === undefined && own.status === 'up' && state.joined && !state.leaving
+  return ownRecord(state).parent === undefined && state.joined && !state.leaving
 }
 
-/** The committee's seats in candidate order; empty while a declared electorate is unsettled. */
-export function committeeOf({ registry, elector }: CoreState): readonly string[] {
-  if (elector === undefined) return registry.oldestRoots().map(({ peerId }) => peerId)
-  return elector.settled && elector.roll !== undefined ? elector.roll : []
+/** Whether enough electors are in the mesh to elect an arbiter. */
+export function seesQuorum(state: CoreState): boolean {
+  const { roll } = state.election
+  return roll !== undefined && isQuorum(roll, (id) => holderOf(state, id) !== undefined)
 }
 
-/** This root's own seat, whether or not the committee has it. */
-export function ownSeat(state: CoreState): string {
-  const { peerId, name } = ownRecord(state)
-  return state.elector === undefined ? peerId : name
+/** The roots that would take this machine's seat from its holder, in that order. */
+export function heirsOf(state: CoreState): string[] {
+  if (state.seat === undefined) return []
+  const holder = holderOf(state, state.seat.id)?.peerId
+  return stayersOf(state, state.seat.id).flatMap(({ peerId }) => (peerId === holder ? [] : [peerId]))
 }
 
-/** The peer id that holds a seat, if any. */
-export function holderOf(state: CoreState, seat: string): string | undefined {
-  if (state.elector === undefined) return seat
-  let holder: string | undefined
-  // The youngest wins, so a restarted elector gets its seat at once.
-  for (const record of state.registry.find(seat)) if (record.parent === undefined) holder = record.peerId
-  return holder
-}
-
-/** The seat that a peer has in a committee. */
-export function seatOf(state: CoreState, committee: readonly string[], peerId: string): string | undefined {
-  if (state.elector === undefined) return committee.includes(peerId) ? peerId : undefined
-  const record = state.registry.get(peerId)
-  if (record === undefined || !committee.includes(record.name)) return undefined
-  return holderOf(state, record.name) === peerId ? record.name : undefined
-}
-
-/** Whether this root sits in a committee. */
-export function isMember(state: CoreState, committee: readonly string[]): boolean {
-  return seatOf(state, committee, ownRecord(state).peerId) !== undefined
-}
-
-/** Whether a peer may be elected by this root. */
-export function isEligible(state: CoreState, peerId: string, inc: number): boolean {
-  if (state.registry.get(peerId)?.inc !== inc) return false
-  return seatOf(state, committeeOf(state), peerId) !== undefined
-}
-
-/**
- * The roots that this root needs links to for elections: its fellow committee members, or potential electors while a
- * declared electorate is incomplete. At most 16.
- */
-export function electorsToLink(state: CoreState): readonly string[] {
-  const { elector, registry, quorum } = state
-  const own = ownRecord(state)
-  if (own.parent !== undefined) return []
-  let seats: readonly string[]
-  if (elector === undefined) {
-    const { leadership } = state.election
-    seats = [...new Set([...committeeOf(state), ...(leadership?.committee ?? [])])]
-    if (!seats.includes(own.peerId)) return []
-  } else if (elector.roll === undefined) {
-    const peers: string[] = []
-    for (const { peerId } of registry.roots()) {
-      if (peerId !== own.peerId) peers.push(peerId)
-      if (peers.length > (quorum?.size ?? 0)) break
-    }
-    return peers
-  } else {
-    if (!elector.roll.includes(own.name)) return []
-    seats = elector.roll
+/** The roots that this root needs links to for elections. */
+export function electorsToLink({ state, now }: Moment): readonly string[] {
+  const { election, seat, registry } = state
+  const { roll, leadership, founders, beaten, hasCommittee } = election
+  const { peerId, parent } = ownRecord(state)
+  if (parent !== undefined) return []
+  const ids = [...founders, ...(leadership?.nominees ?? []), ...seatsOf(leadership?.roll).map(({ id }) => id)]
+  const committee = hasCommittee ? registry.oldestRoots().map((root) => root.peerId) : []
+  const peers = committee.includes(peerId) ? committee : []
+  if (beaten !== undefined && now < beaten.until) peers.push(beaten.by)
+  if (seat !== undefined && hasSeat(roll, seat.id)) {
+    const heirs = heirsOf(state).slice(0, HEIRS)
+    if (seat.turn > 0) ids.push(...seatsOf(roll).map(({ id }) => id))
+    if (seat.turn > 0) peers.push(...heirs)
+    if (heirs.includes(peerId)) ids.push(seat.id)
   }
-  return seats.flatMap((seat) => {
-    const peerId = holderOf(state, seat)
-    return peerId === undefined || peerId === own.peerId ? [] : [peerId]
-  })
+  return [...peers, ...ids.flatMap((id) => holderOf(state, id)?.peerId ?? [])].filter((other) => other !== peerId)
 }
 
-/** The electorate id in votes. Only votes with the same id count together. */
-export function electorateOfVotes({ quorum, elector }: CoreState): { electorate?: string } {
+/** The electorate id in votes. With a declared size, the last release also compares a hash of the electors' names. */
+export function electorateOfVotes({ quorum, election }: CoreState): { electorate?: string } {
   if (quorum === undefined) return {}
-  const agreed = quorum.electors === undefined ? elector?.roll : undefined
-  return { electorate: agreed === undefined ? quorum.name : `${quorum.name}:${hashOfRoll(agreed)}` }
+  const names = quorum.electors === undefined ? election.roll?.seats.map(({ name }) => name).sort() : undefined
+  return { electorate: names === undefined ? quorum.name : `${quorum.name}:${hashOfRoll(names)}` }
 }
 
-/** The electorate id in leader claims. */
+/** The electorate id in leader claims and rolls. */
 export function electorateOfClaims({ quorum }: CoreState): { electorate?: string } {
   return quorum === undefined ? {} : { electorate: quorum.name }
 }
 
 /** Whether a message is from this root's electorate. Mismatches are counted, and reported once per peer. */
-export function isSameElectorate(
-  step: Step,
-  from: string | undefined,
-  theirs: string | undefined,
-  ours: string | undefined,
-) {
-  if (theirs === ours) return true
+export function isSameElectorate(step: Step, from: string | undefined, theirs: string | undefined): boolean {
   const { state } = step
+  const ours = state.quorum?.name
+  if (theirs === ours || (ours !== undefined && theirs?.startsWith(`${ours}:`) === true)) return true
   const { foreignPeers } = state.election
   state.counters.foreignVotes++
   if (from !== undefined && !foreignPeers.has(from) && foreignPeers.size < state.limits.foreignPeers) {
@@ -112,34 +70,10 @@ export function isSameElectorate(
   return false
 }
 
-/** Promises not to vote for another candidate for one lease. */
-export function promiseTo({ state, now }: Step, to: string, term: number): void {
-  state.election.promise = { to, term, until: now + state.profile.lease }
-}
-
-/** Whether a vote for this candidate is forbidden, by a promise to another or by the presence of another arbiter. */
-export function promised(step: Step, candidate: string): boolean {
-  return step.now < boundUntil(step, candidate)
-}
-
-/** Until when a vote for this candidate is forbidden; -Infinity when it is not. */
-export function boundUntil({ state }: Step, candidate: string): number {
-  const { promise, claim, quietUntil, awakeAt, leadership } = state.election
-  if (leadership !== undefined) return Infinity
-  const binds = (to: string, until: number): boolean => to !== candidate && !isPromiseVoid(state, to, until)
-  const byPromise = promise !== undefined && binds(promise.to, promise.until) ? promise.until : -Infinity
-  const byArbiter = claim?.held === true && binds(claim.token.peerId, quietUntil) ? quietUntil : -Infinity
-  return Math.max(byPromise, byArbiter, state.elector?.awakeAt ?? awakeAt)
-}
-
-/**
- * Whether a promise is void, because its receiver has left or its process was seen to exit. A verdict is not enough: an
- * arbiter behind a firewall refuses dials, and may still lead. A promise that began later is to a new incarnation.
- */
-function isPromiseVoid(state: CoreState, peerId: string, until: number): boolean {
-  const end = state.registry.tombstone(peerId)
-  if (end === undefined) return false
-  if (end.state === 'left') return true
-  const hasExited = state.exitedRoots.get(peerId) === end.inc && !state.links.has(peerId)
-  return hasExited && end.at >= until - state.profile.lease
+/** Reports a problem of declared electors once. */
+export function reportProblem(step: Step, problem: ElectorateProblem, names: readonly string[]): void {
+  const told = `${problem} ${names.join(' ')}`
+  if (step.state.election.lastReported === told) return
+  step.state.election.lastReported = told
+  emit(step, { type: 'electorate', problem, names })
 }

@@ -1,7 +1,7 @@
 import type { ActorRecord } from '../../records/record.ts'
 import type { VerifiedRecord } from '../registry/fact.ts'
 import type { Message, State } from './messages.ts'
-import type { PersistedVotes } from './quorum.ts'
+import type { FoundSeat, Seeds } from './seat-state.ts'
 
 /** The core has at most one timer of each name. */
 export type TimerName =
@@ -16,6 +16,7 @@ export type TimerName =
   | 'ballot'
   | 'beat'
   | 'lease'
+  | 'seat'
   | 'claims'
   | 'claimTable'
 
@@ -39,7 +40,6 @@ export type Input =
    * - `expectPeers`: wait for a first sync before any election.
    * - `searches`: how many searches for further seeds to wait for. Each ends with `searched`, or by the timeout.
    * - `joinWait`: how long to wait for silent seeds; default that of the profile.
-   * - `votes`: the votes that an earlier process of this elector stored.
    * - `resumed`: an earlier process may have had the same peer id.
    * - `wallClock`: milliseconds since 1970, for the term offset of a new mesh.
    * - `keptOffset`: the highest term offset that this machine has seen.
@@ -52,7 +52,6 @@ export type Input =
       readonly expectPeers?: boolean
       readonly searches?: number | undefined
       readonly joinWait?: number | undefined
-      readonly votes?: PersistedVotes | undefined
       readonly resumed?: boolean | undefined
       readonly wallClock?: number
       readonly keptOffset?: number | undefined
@@ -65,6 +64,8 @@ export type Input =
   | { readonly type: 'changed' }
   /** Addresses from the rendezvous, an invitation or the parent. */
   | { readonly type: 'peers'; readonly peers: readonly PeerHint[] }
+  /** The option `join` leads to other addresses or roots than before. */
+  | { readonly type: 'seeds'; readonly seeds: Seeds }
   /** A search for seeds has ended. */
   | { readonly type: 'searched' }
   /** A root that this one was told of is missing, or no longer. `seed` describes it. */
@@ -105,9 +106,13 @@ export type Input =
   | { readonly type: 'message'; readonly from: string; readonly via: 'stream' | 'gossip'; readonly message: Message }
   /** A timer fired. Early, late and stale timers are harmless. */
   | { readonly type: 'timer'; readonly name: TimerName }
-  /** A `persist` effect succeeded. */
-  | { readonly type: 'persisted'; readonly id: number }
-  /** A `persist` effect failed. */
-  | { readonly type: 'persistFailed'; readonly id: number }
-  /** This actor is shutting down. */
-  | { readonly type: 'leave' }
+  /** The result of a `persist` effect. */
+  | { readonly type: 'persisted'; readonly isSaved: boolean }
+  /** The result of a `takeSeat` effect; undefined if it has failed. */
+  | { readonly type: 'seatFound'; readonly found: FoundSeat | undefined }
+  /** An operator says that the missing electors are gone for good. */
+  | { readonly type: 'reset' }
+  /** The work of a `runOnArbiter` has begun (1) or ended (-1). */
+  | { readonly type: 'arbiterWork'; readonly change: 1 | -1 }
+  /** This actor is shutting down. An elector first waits to be taken off the roll, unless it has no time left. */
+  | { readonly type: 'leave'; readonly isUrgent?: boolean }

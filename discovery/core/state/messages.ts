@@ -7,21 +7,26 @@ import {
   encodeClaimHandover,
   encodeClaims,
 } from './claim-messages.ts'
-import { type ElectionMessage, encodeElection, encodeLeaderClaim } from './election-messages.ts'
+import { type ElectionMessage, encodeElection, encodeLeaderClaim, type RollNews } from './election-messages.ts'
+import type { RollVersion } from './roll.ts'
 import type { LeaderClaim } from './token.ts'
 
 /** Changes; by gossip to all, or directly to one neighbour. */
-export interface Facts {
+export interface Facts extends RollNews {
   readonly type: 'facts'
   readonly facts: readonly Fact[]
   readonly claim: LeaderClaim | null
   /** From a root that has not joined: its hops to a root with an open seed. False when it has joined since. */
   readonly joining?: number | false | undefined
+  /** From the arbiter to a root that is leaving: it is not on the roll, and will not get there. */
+  readonly isDismissed?: boolean | undefined
 }
 
 /** Asks the receiver to compare digests and pull any difference. */
 export interface Sync {
   readonly type: 'sync'
+  /** The roll that the sender has. */
+  readonly knows?: RollVersion | undefined
   readonly digest: Digest
   readonly claim: LeaderClaim | null
 }
@@ -85,7 +90,7 @@ function encodeBody(message: MessageBody): unknown {
     case 'facts':
       return { ...message, facts: message.facts.map(encodeFact), claim: encodeLeaderClaim(message.claim) }
     case 'sync':
-      return { type: message.type, digest: encodeDigest(message.digest), claim: encodeLeaderClaim(message.claim) }
+      return { ...message, digest: encodeDigest(message.digest), claim: encodeLeaderClaim(message.claim) }
     case 'buckets':
       return { ...message, digest: encodeDigest(message.digest), claim: encodeLeaderClaim(message.claim) }
     case 'state': {

@@ -7,6 +7,7 @@ import type { Digest, Fact } from '../registry/fact.ts'
 import { coreLimits } from '../registry/limits.ts'
 import type { Ack, Message, Probe } from './messages.ts'
 import { MAX_ELECTORS } from './quorum.ts'
+import { MAX_FOUNDERS, maybe, rollShape, seatId } from './roll-shape.ts'
 import { MAX_TERM_OFFSET } from './term-offset.ts'
 import type { LeaderClaim } from './token.ts'
 
@@ -74,7 +75,6 @@ function openFact(read: v.Infer<typeof fact>, open: (signed: SignedRecord) => Ac
 }
 
 const MAX_ID_CHARACTERS = 128
-const MAX_NAME_CHARACTERS = 256
 
 const { boolean, count } = v
 const peerId = v.text(1, MAX_ID_CHARACTERS)
@@ -88,29 +88,12 @@ const withOffset = v.object({ offset: v.optional(offset) })
 const fence = v.tuple({ ...tokenFields, serial: count, offset })
 const electorate = v.optional(v.nullAsUndefined(v.text(1, MAX_ID_CHARACTERS)))
 
-const standingFields = { rev: count, weight: count, provisional: boolean }
-/** A standing without `rev` is absent, whatever else it holds. */
-const standing = v.lazy((value) => (isAbsent((value as { rev?: unknown } | null)?.rev) ? absent : fullStanding))
-const fullStanding = v.object(standingFields)
-const absent = v.map(v.unchecked(), () => undefined)
-
-const claimFields = { ...tokenFields, held: boolean, electorate }
-const plainClaim = v.map(v.tuple(claimFields), ({ term, inc, peerId, held, electorate }): LeaderClaim => {
-  return { token: { term, inc, peerId }, held, electorate }
-})
-const claimWithStanding = v.map(v.tuple({ ...claimFields, ...standingFields }), (read): LeaderClaim => {
-  const { term, inc, peerId, held, electorate, rev, weight, provisional } = read
-  return { token: { term, inc, peerId }, held, electorate, standing: { rev, weight, provisional } }
-})
-const REV_INDEX = Object.keys(claimFields).length
 const claim = v.nullish(
-  v.lazy((value) => (isAbsent((value as unknown[])[REV_INDEX]) ? plainClaim : claimWithStanding)),
+  v.map(v.tuple({ ...tokenFields, held: boolean, electorate }), ({ held, electorate, ...token }): LeaderClaim => {
+    return { token, held, electorate }
+  }),
   null,
 )
-
-function isAbsent(value: unknown): boolean {
-  return value === undefined || value === null
-}
 
 const version = { peerId, inc: count, rev: count }
 const fact = v.variant('kind', [
@@ -149,7 +132,6 @@ const differs = v.pipe(
 const name = v.text(1, coreLimits.claimName)
 const profile = v.matching('a profile', isProfileName)
 const renewal = { actor: peerId, life: count, round: count, profile }
-const maybe = <T>(shape: v.Shape<T>): v.Shape<T | undefined> => v.map(v.nullish(shape), (read) => read ?? undefined)
 const fenceObject = v.object({ ...tokenFields, serial: count, offset })
 const voteRequest = maybe(v.object({ fence: fenceObject, at: count, profile }))
 const replicas = v.integer(1, coreLimits.replicas)
@@ -170,14 +152,19 @@ const answer = v.variant('outcome', [
   v.tuple({ id: count, outcome: v.oneOf('waits', 'lost'), holder: v.nullable(peerId) }),
   v.tuple({ id: count, outcome: v.oneOf('full'), limit: v.oneOf('claims', 'claimLine') }),
 ])
-const roll = v.nullable(v.list(v.text(1, MAX_NAME_CHARACTERS), MAX_ELECTORS))
+const names = v.nullable(v.list(seatId, MAX_ELECTORS))
+const roll = maybe(rollShape)
+const rollVersion = maybe(v.object({ term: count, serial: count }))
+const rollNews = { roll, closed: maybe(v.list(v.object({ id: seatId, ago: count }), MAX_FOUNDERS)) }
+const flag = maybe(boolean)
+const ballot = { term: count, round: maybe(count), electorate, claim }
 
 const joining = v.matching('a count or false', (value): value is number | false => value === false || isCount(value))
 
 const message = v.variant('type', [
   // The registry.
-  v.object({ type: v.oneOf('facts'), facts, claim, joining: v.optional(joining) }),
-  v.object({ type: v.oneOf('sync'), digest, claim }),
+  v.object({ type: v.oneOf('facts'), facts, claim, joining: v.optional(joining), ...rollNews, isDismissed: flag }),
+  v.object({ type: v.oneOf('sync'), digest, claim, knows: rollVersion }),
   buckets,
   v.object({
     type: v.oneOf('state'),
@@ -194,14 +181,35 @@ const message = v.variant('type', [
   v.object({ type: v.oneOf('probeRequest'), seq: count, target: peerId }),
   v.object({ type: v.oneOf('nack'), seq: count }),
   // The election.
-  v.object({ type: v.oneOf('prevote'), term: count, inc: count, electorate }),
-  v.object({ type: v.oneOf('vote'), term: count, inc: count, electorate, claim }),
-  v.object({ type: v.oneOf('prevoted', 'voted'), term: count, granted: boolean, seen: count, electorate, claim }),
-  v.object({ type: v.oneOf('beat'), token, beat: count, electorate, standing: v.optional(standing) }),
-  v.object({ type: v.oneOf('beaten'), token, beat: count, electorate }),
+  v.object({
+    type: v.oneOf('prevote', 'vote'),
+    ...ballot,
+    inc: count,
+    roll,
+    founders: maybe(v.list(seatId, MAX_FOUNDERS)),
+  }),
+  v.object({
+    type: v.oneOf('prevoted', 'voted'),
+    ...ballot,
+    ...rollNews,
+    granted: boolean,
+    seen: count,
+    seat: maybe(seatId),
+    isWriting: flag,
+    vouches: flag,
+  }),
+  v.object({ type: v.oneOf('beat'), token, beat: count, electorate, roll }),
+  v.object({
+    type: v.oneOf('beaten'),
+    token,
+    beat: count,
+    seat: maybe(seatId),
+    stored: rollVersion,
+    voted: maybe(count),
+  }),
   v.object({ type: v.oneOf('release'), term: count, electorate }),
   v.object({ type: v.oneOf('handover'), token, electorate }),
-  v.object({ type: v.oneOf('rollcall', 'roll'), inc: count, roll, settled: boolean, term: count, electorate }),
+  v.object({ type: v.oneOf('rollcall', 'roll'), inc: count, roll: names, settled: boolean, term: count, electorate }),
   // Claims.
   v.object({ type: v.oneOf('claims'), ...renewal, wants: v.list(want, coreLimits.claimsPerActor) }),
   v.object({
@@ -210,12 +218,13 @@ const message = v.variant('type', [
     arbiter: token,
     answers: v.list(answer, coreLimits.claimsPerActor),
     tallies: v.optional(v.list(tally, coreLimits.claimsPerActor)),
-    missing: v.nullable(v.text(1, coreLimits.missingText)),
   }),
   v.object({
     type: v.oneOf('books'),
     token,
     grants: v.list(grant, coreLimits.handedClaims),
     released: v.list(fenceObject, coreLimits.releases),
+    openIn: maybe(age),
+    clearIn: maybe(age),
   }),
 ])

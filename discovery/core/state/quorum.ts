@@ -19,20 +19,6 @@ export function declareQuorum(declared: readonly string[] | number): Quorum {
   return { electors, size: electors.length, name: `names:${hashOfRoll(electors)}` }
 }
 
-/** An elector's persistent state. It is flushed to disk before any message that depends on it is sent. */
-export interface PersistedVotes {
-  /** Names of all electors, sorted. */
-  readonly roll: readonly string[]
-  /** All electors have agreed on the roll, and this one knows an upper bound on the terms that it voted in. */
-  readonly settled: boolean
-  /** New votes are allowed only in higher terms. */
-  readonly term: number
-  /** The highest term offset seen. A stored vote may lack it. */
-  readonly offset?: number | undefined
-  /** The candidate that got the vote in that term. */
-  readonly candidate: { readonly peerId: string; readonly inc: number } | null
-}
-
 /** A short hash of a list of names. */
 export function hashOfRoll(roll: readonly string[]): string {
   const text = JSON.stringify(roll)

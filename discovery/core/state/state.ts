@@ -3,7 +3,7 @@ import type { ActorRecord, ActorStatus } from '../../records/record.ts'
 import { Arrivals } from './arrivals.ts'
 import { ClaimState } from './claim-state.ts'
 import type { Effect, Event } from './effect.ts'
-import { Election, Elector } from './election-state.ts'
+import { Election } from './election-state.ts'
 import type { Digest, Fact, VerifiedRecord } from '../registry/fact.ts'
 import type { TimerName } from './input.ts'
 import { Liveness, type Lost, type Sample } from './liveness.ts'
@@ -12,14 +12,23 @@ import type { Members } from '../registry/members.ts'
 import type { Message } from './messages.ts'
 import type { Quorum } from './quorum.ts'
 import { Registry } from '../registry/registry.ts'
+import { type SeatOptions, SeatState, type Seeds } from './seat-state.ts'
 import { withTermOffset } from './term-offset.ts'
 import type { Token } from './token.ts'
 import type { Version } from '../registry/version.ts'
 
 export interface CoreOptions {
   readonly profile: Profile
-  /** The declared electorate; default elastic. */
+  /** The declared electorate, if any. */
   readonly quorum?: Quorum | undefined
+  /** Absent in an actor that can never vote. */
+  readonly seat?: SeatOptions | undefined
+  /** What is known of the option `join` at the start; absent without that option. */
+  readonly seeds?: Seeds | undefined
+  /** Whether this machine has joined by an invitation, and so founds nothing. */
+  readonly isInvited?: boolean | undefined
+  /** The milliseconds without an arbiter after which this root resets the roll; default never. */
+  readonly resetAfterMs?: number | undefined
   /** Lower bounds than `coreLimits`, for tests. */
   readonly limits?: Partial<CoreLimits>
   /** The registry's initial content; default empty. */
@@ -32,6 +41,8 @@ export class NeighbourLink {
   readonly seed: readonly string[] | undefined
   /** Whether it leads to another machine, without a relay. */
   isRemote: boolean
+  /** When its last message arrived. */
+  heardAt = -Infinity
   /** The mismatch at the last digest comparison. */
   differs: DigestMismatch | undefined
   /** Nothing is pulled from it before that time. */
@@ -127,13 +138,14 @@ export class CoreState {
   readonly profile: Profile
   readonly limits: CoreLimits
   readonly quorum: Quorum | undefined
-  /** Only while an electorate is declared. */
-  readonly elector: Elector | undefined
+  readonly seat: SeatState | undefined
+  readonly resetAfterMs: number | undefined
   readonly registry: Registry
   own: VerifiedRecord | undefined
   /** The pending `sign` effect. */
   signing: (Version & { readonly status: ActorStatus }) | undefined
   reclaims = 0
+  /** Whether it has announced its end. */
   leaving = false
   joined = false
   /** When a joining root stops waiting for silent seeds. Infinity for any other actor. */
@@ -182,23 +194,28 @@ export class CoreState {
   readonly timers = new Map<TimerName, number>()
   /** The arbiter that was last emitted. */
   arbiter: Token | null = null
-  /** The `provisional` flag that was last emitted. */
-  provisional = false
   readonly counters = newCounters()
 
-  constructor({ profile, limits, quorum, members }: CoreOptions) {
+  constructor({ profile, limits, quorum, seat, seeds, isInvited = false, resetAfterMs, members }: CoreOptions) {
     this.profile = profile
     this.limits = { ...coreLimits, ...limits }
     this.quorum = quorum
-    this.elector = quorum === undefined ? undefined : new Elector(quorum)
+    this.seat = seat && new SeatState(seat, seeds !== undefined)
+    this.resetAfterMs = resetAfterMs
+    this.election.seeds = seeds
+    this.election.isInvited = isInvited
     this.registry = new Registry(profile, this.limits, members)
   }
 }
 
-/** The context in which the core handles one input. */
-export interface Step {
+/** The state at one time of the core's clock. */
+export interface Moment {
   readonly state: CoreState
   readonly now: number
+}
+
+/** The context in which the core handles one input. */
+export interface Step extends Moment {
   readonly rng: () => number
   readonly effects: Effect[]
   /** Roots, links or this actor's role changed, so dials and the election must be reviewed. */

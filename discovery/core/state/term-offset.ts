@@ -2,8 +2,8 @@ import type { Election } from './election-state.ts'
 import type { Message } from './messages.ts'
 
 /*
- * Terms start at 1 again when all roots have restarted. So that fencing tokens do not, their terms add an offset: the
- * wall clock in milliseconds at the mesh's first election. An election takes longer than a millisecond, so a later mesh
+ * Terms start at 1 again when all machines have lost their files. So that fencing tokens do not, their terms add an
+ * offset: the wall clock in milliseconds at the last founding. An election takes longer than a millisecond, so a later mesh
  * starts above all terms of an earlier one. A mesh whose stored votes have terms and no offset keeps offset 0. A later
  * clock counts only if its machine has seen a higher offset.
  *
@@ -33,9 +33,11 @@ export function passKeptOffset(election: Election, now: number): void {
   if (election.term > 0 && election.offset < election.keptOffset) takeClock(election, now)
 }
 
-function takeClock(election: Election, now: number): void {
+/** Puts the next terms above those of every earlier mesh, also of one that this root has never heard of. */
+export function takeClock(election: Election, now: number): void {
   if (election.wallClockAhead === undefined) return
-  election.offset = Math.min(Math.max(Math.floor(now + election.wallClockAhead), MIN_TERM_OFFSET), MAX_TERM_OFFSET)
+  const clock = Math.max(Math.floor(now + election.wallClockAhead), MIN_TERM_OFFSET)
+  raiseTermOffset(election, Math.min(clock, MAX_TERM_OFFSET))
 }
 
 export function raiseTermOffset(election: Election, offset = 0): void {

@@ -7,23 +7,12 @@ export interface Token {
   readonly peerId: string
 }
 
-/** An elastic arbiter's report on its side of a possible partition. */
-export interface Standing {
-  /** Sequence number within one token. */
-  readonly rev: number
-  /** The number of roots that have been on its side for a while. */
-  readonly weight: number
-  /** It sees fewer than half of the roots that it saw before. */
-  readonly provisional: boolean
-}
-
 /** Announces that a token's holder is the arbiter (`held`) or has resigned. */
 export interface LeaderClaim {
   readonly token: Token
   readonly held: boolean
-  /** The electorate id; absent for an elastic one. */
+  /** The electorate id; absent without declared electors. */
   readonly electorate?: string | undefined
-  readonly standing?: Standing | undefined
 }
 
 /** Orders tokens by term, then by seniority of the arbiter (younger is higher), then by peer id. */
@@ -31,10 +20,9 @@ export function compareTokens(a: Token, b: Token): number {
   return a.term - b.term || a.inc - b.inc || compareStrings(a.peerId, b.peerId)
 }
 
-/** Orders leader claims by token. For equal tokens a resignation wins, then the higher `rev`. */
+/** Orders leader claims by token. For equal tokens a resignation wins. */
 export function compareLeaderClaims(a: LeaderClaim, b: LeaderClaim): number {
-  const order = compareTokens(a.token, b.token) || Number(b.held) - Number(a.held)
-  return order || (a.standing?.rev ?? -1) - (b.standing?.rev ?? -1)
+  return compareTokens(a.token, b.token) || Number(b.held) - Number(a.held)
 }
 
 export function majority(size: number): number {

@@ -49,6 +49,8 @@ export function isIsolated(step: Step): boolean {
 
 /** Records that a message arrived. */
 export function noteHeard({ state, now }: Step, from: string): void {
+  const link = state.links.get(from)
+  if (link !== undefined) link.heardAt = now
   // A child on the same machine says nothing about the network.
   if (state.registry.stored(from)?.record.parent === undefined) state.liveness.health.heardAt = now
 }

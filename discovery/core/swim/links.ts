@@ -1,5 +1,7 @@
 import { evictOldest } from '../../../node/async/bounded.ts'
 import type { ActorRecord } from '../../records/record.ts'
+import { noteClosed } from '../election/closed-seats.ts'
+import { tellRoll } from '../election/learn-roll.ts'
 import { claimLinks, onClaimLink } from '../leases/claims.ts'
 import { addDial, moveTo, onFailed, onRefused, planDials, wantRoot } from './dials.ts'
 import { noteSample } from './isolation.ts'
@@ -17,7 +19,7 @@ import { wantedLinks } from './wanted-links.ts'
 
 /*
  * Maintains links to neighbours. A root's neighbours are its predecessors and successors on the rings, and its fellow
- * committee members. A child's neighbour is its parent. A closed connection causes a redial, and is no verdict by
+ * electors. A child's neighbour is its parent. A closed connection causes a redial, and is no verdict by
  * itself. The lower peer id of a pair dials, to avoid duplicate connections.
  */
 
@@ -70,6 +72,7 @@ export function onConnected(step: Step, peerId: string, isRemote: boolean): void
   onLinked(step, peerId)
   onClaimLink(step, peerId)
   notifySuspect(step, peerId)
+  tellRoll(step, peerId)
   const record = state.registry.get(peerId)
   if (own.parent !== undefined) {
     if (peerId === own.parent) syncWithParent(step, peerId)
@@ -96,6 +99,7 @@ export function onDisconnected(step: Step, peerId: string): void {
   const own = ownRecord(state)
   if (state.leaving) return
   const record = state.registry.get(peerId)
+  if (record !== undefined && link.isRemote) noteClosed(step, record, link.heardAt)
   if (own.parent !== undefined) {
     const addrs = record?.addrs ?? state.parentAddrs
     if (peerId === own.parent && addrs.length > 0) addDial(step, peerId, addrs, undefined, now)
@@ -117,7 +121,7 @@ function redialDelay(step: Step, peerId: string): number {
   const { state, rng } = step
   const { liveness, registry, profile } = state
   const turnsBefore = liveness.rings.ringOf(peerId, () => registry.roots()) - FIRST_WATCHERS + 1
-  const isNeeded = electorsToLink(state).includes(peerId) || claimLinks(step).includes(peerId)
+  const isNeeded = electorsToLink(step).includes(peerId) || claimLinks(step).includes(peerId)
   if (liveness.rings.isLarge && turnsBefore > 0 && !isNeeded) return (turnsBefore + rng()) * profile.dialFallback
   // Both sides may redial. A head start avoids a duplicate connection.
   return ownRecord(state).peerId < peerId ? 0 : profile.grace / 4

@@ -1,5 +1,4 @@
-import type { ActorStatus } from '../../records/record.ts'
-import { handOver } from '../election/step-down.ts'
+import type { ActorRecord, ActorStatus } from '../../records/record.ts'
 import type { Fact, VerifiedRecord } from '../registry/fact.ts'
 import { flush, enqueue } from '../state/outbox.ts'
 import type { Change } from '../registry/change.ts'
@@ -32,11 +31,15 @@ export function mergeOwnRecord(step: Step, own: VerifiedRecord): readonly Change
   const { changes } = state.registry.mergeRecord(own, now)
   const fact = { kind: 'record', known: own } as const
   enqueue(step, 'mesh', fact)
-  if (before?.inc === own.record.inc && before.rev < own.record.rev) sendToNeighbours(step, fact)
+  if (before?.inc === own.record.inc && isUrgent(before, own.record)) sendToNeighbours(step, fact)
   return changes
 }
 
-/** Sends a refutation directly, because a just reconnected accuser may not receive gossip yet. */
+/** A just reconnected accuser may not receive gossip yet, and an election should not wait for a batch. */
+function isUrgent(before: ActorRecord, { rev, status, seat }: ActorRecord): boolean {
+  return before.rev < rev || status === 'leaving' || before.seat?.turn !== seat?.turn
+}
+
 function sendToNeighbours(step: Step, fact: Fact): void {
   const { links, registry } = step.state
   for (const peerId of links.keys())
@@ -51,8 +54,6 @@ export function announceLeave(step: Step, own: VerifiedRecord): void {
   for (const peerId of state.links.keys()) {
     send(step, peerId, { type: 'facts', facts, claim: state.election.claim ?? null })
   }
-  const { successor } = state.election
-  if (successor !== undefined) handOver(step, successor)
   flush(step)
   emit(step, { type: 'left' })
 }

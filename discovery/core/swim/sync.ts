@@ -1,8 +1,10 @@
 import { mergeFacts } from './merge.ts'
 import { mergeLeaderClaim } from '../election/follow-leader.ts'
+import { tellRoll } from '../election/learn-roll.ts'
 import { sameDigest } from '../registry/fact.ts'
 import type { State, Sync } from '../state/messages.ts'
 import { childLinks } from '../state/outbox.ts'
+import { versionOf } from '../state/roll.ts'
 import { onPage, sendSame, startPull } from './pull.ts'
 import { setTimer, setTimerBy, clearTimer, emit, isOwnChild, ownRecord, send, type Step } from '../state/state.ts'
 import { applyChanges } from './verdict.ts'
@@ -82,8 +84,9 @@ export function join(step: Step, alone: boolean): void {
 }
 
 /** Answers a neighbour's digest. */
-export function onSync(step: Step, from: string, { digest, claim }: Sync): void {
+export function onSync(step: Step, from: string, { digest, claim, knows }: Sync): void {
   mergeLeaderClaim(step, claim, from)
+  tellRoll(step, from, knows)
   if (sameDigest(digest, step.state.registry.digest)) sendSame(step, from)
   else if (!startPull(step, from, digest)) {
     if (from === ownRecord(step.state).parent) syncSoon(step, from)
@@ -138,8 +141,13 @@ export function pullFromAnyone(step: Step, except?: string): void {
 }
 
 function sendDigest(step: Step, to: string): void {
-  const { state } = step
-  send(step, to, { type: 'sync', digest: state.registry.digest, claim: state.election.claim ?? null })
+  const { registry, election } = step.state
+  send(step, to, {
+    type: 'sync',
+    digest: registry.digest,
+    claim: election.claim ?? null,
+    knows: versionOf(election.roll),
+  })
 }
 
 /**

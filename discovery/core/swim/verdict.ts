@@ -6,7 +6,9 @@ import { keepAddresses } from './lost-roots.ts'
 import { noteSlow } from './overload.ts'
 import type { Message } from '../state/messages.ts'
 import { enqueue, type Audience } from '../state/outbox.ts'
-import { noteRoot } from '../election/partition-weight.ts'
+import { noteSeatChange } from '../election/closed-seats.ts'
+import { noteMissing } from '../leases/missing-roots.ts'
+import { indexRoot } from '../state/machines.ts'
 import { type CoreState, emit, ownRecord, type Step } from '../state/state.ts'
 import { compareLeaderClaims } from '../state/token.ts'
 import { compareGenerations } from '../registry/version.ts'
@@ -47,7 +49,9 @@ export function applyChanges(step: Step, changes: readonly Change[]): void {
     if (change.record.parent !== undefined) continue
     step.review = true
     onRootChange(step, change)
-    noteRoot(step, change)
+    indexRoot(state, change)
+    noteSeatChange(step, change)
+    noteMissing(step, change)
     state.lost.delete(change.record.peerId)
     state.refusing.delete(change.record.peerId)
     const { name, inc } = change.record

@@ -8,7 +8,7 @@ export function wantedLinks(step: Step): Set<string> {
   const own = ownRecord(state)
   const { rings, indirectProbes } = state.liveness
   const wanted = new Set(rings.neighbours(() => state.registry.roots()))
-  for (const peerId of electorsToLink(state)) wanted.add(peerId)
+  for (const peerId of electorsToLink(step)) wanted.add(peerId)
   for (const peerId of claimLinks(step)) wanted.add(peerId)
   wanted.delete(own.peerId)
   for (const { target, sent } of indirectProbes.values()) if (!sent) wanted.add(target)

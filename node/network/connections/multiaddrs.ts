@@ -21,6 +21,11 @@ export function isExternalAddress(address: string): boolean {
   return !/^\/(unix\/|ip4\/127\.|ip6\/::1\/|ip4\/169\.254\.|ip6\/fe80:|memory\/)/.test(address)
 }
 
+/** The addresses at which another machine accepts connections, without the peer id. */
+export function endpointsOf(addrs: readonly string[]): string[] {
+  return addrs.filter((address) => isExternalAddress(address) && !isRelayed(address)).map(withoutPeer)
+}
+
 /** The address at which local actors reach a root's relay; undefined if the root has no TCP port. */
 export function relayAddress(addresses: readonly string[]): string | undefined {
   const ports = addresses.filter((address) => address.includes('/tcp/') && !isRelayed(address))
