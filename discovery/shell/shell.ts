@@ -11,6 +11,7 @@ import { targetOf } from '../records/actor-info.ts'
 import { type InitialSync, readInitialSync, encodeInitialSync } from './initial-sync.ts'
 import { EventHandlers } from './event-handlers.ts'
 import { CoreLoop, type OutwardEffect } from './core-loop.ts'
+import { RETIRE_LEASES } from '../core/election/retire.ts'
 import { hasSparseGossip, skipsTestDials } from '../core/state/economies.ts'
 import type { Event } from '../core/state/effect.ts'
 import type { DialOutcome, Input, PeerHint } from '../core/state/input.ts'
@@ -377,7 +378,9 @@ class Shell implements Discovery {
   }
 
   async untilLeft(waitMs: number): Promise<void> {
-    if (!this.state.leaving) await waitAtMost(waitMs, this.#handlers.left)
+    // The core has the same bound, but a test may have stopped its clock.
+    const limitMs = Math.min(waitMs, RETIRE_LEASES * this.state.profile.lease)
+    if (!this.state.leaving) await waitAtMost(limitMs, this.#handlers.left)
     this.#core.feed({ type: 'leave', isUrgent: true })
   }
 

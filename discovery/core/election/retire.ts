@@ -5,7 +5,7 @@ import { hasSeat } from '../state/roll.ts'
 import { setTimerBy, type Step } from '../state/state.ts'
 
 /** The leases for which a root that stops waits to be taken off the roll. @limit Discovery */
-const RETIRE_LEASES = 2
+export const RETIRE_LEASES = 2
 
 /**
  * Whether a root that stops may announce its end now.

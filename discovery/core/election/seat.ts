@@ -1,7 +1,7 @@
 import { longerProfile } from '../../records/profile.ts'
-import type { SeatAdvert } from '../../records/record.ts'
+import type { ActorRecord, SeatAdvert } from '../../records/record.ts'
 import { heirsOf } from '../state/electorate.ts'
-import { holderOf, namedMachines } from '../state/machines.ts'
+import { hasPort, holderOf, namedMachines } from '../state/machines.ts'
 import { profileNamed } from '../state/peer-profiles.ts'
 import { isNewer, type Roll } from '../state/roll.ts'
 import type { FoundSeat, SeatState } from '../state/seat-state.ts'
@@ -64,7 +64,7 @@ export function reviewSeat(step: Step, seat: SeatState): void {
   if (seat.turn > 0 || seat.isTaking || election.retiringSince !== undefined) return
   const holder = holderOf(state, seat.id)
   const from = holder?.peerId ?? seat.holder ?? ''
-  const isNeeded = needsSeat(state, from)
+  const isNeeded = needsSeat(state, holder)
   const isWell = holder !== undefined && !state.liveness.suspicions.has(from) && !state.liveness.paused.has(from)
   seat.holder = from
   seat.vacantSince = isWell && !isNeeded ? undefined : (seat.vacantSince ?? now)
@@ -77,11 +77,13 @@ export function reviewSeat(step: Step, seat: SeatState): void {
   step.effects.push({ type: 'takeSeat', from })
 }
 
-/** A reset, the first roll and a founding by seeds each need the seat in a certain root. */
-function needsSeat(state: CoreState, holder: string): boolean {
-  const { election, registry, arbiter } = state
-  if (election.isResetDue || (election.leadership?.isCommittee === true && election.olderRoots.size === 0)) return true
-  return arbiter === null && election.seeds !== undefined && registry.get(holder)?.seat?.join === 'none'
+/** Whether this root has a use for the seat that its holder cannot serve. */
+function needsSeat(state: CoreState, holder: ActorRecord | undefined): boolean {
+  const { election, arbiter } = state
+  const writesFirstRoll = election.leadership?.isCommittee === true && election.olderRoots.size === 0
+  const foundsBySeeds = arbiter === null && election.seeds !== undefined && holder?.seat?.join === 'none'
+  const isShutIn = holder?.adverts?.relay === 'off' && !hasPort(holder) && election.machines.size > 1
+  return election.isResetDue || writesFirstRoll || foundsBySeeds || (isShutIn && hasPort(ownRecord(state)))
 }
 
 /** Whether this root's record must be signed again, because its part in the seat has changed. */

@@ -74,6 +74,6 @@ export function seatOf(state: CoreState, id: string): Seat {
   return { id, name, at: endpointsOf(addrs).slice(0, MAX_SEAT_ADDRESSES) }
 }
 
-function hasPort({ addrs }: ActorRecord): boolean {
+export function hasPort({ addrs }: ActorRecord): boolean {
   return endpointsOf(addrs).length > 0 || addrs.some(isInMemory)
 }

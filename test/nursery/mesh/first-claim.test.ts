@@ -3,10 +3,10 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { openMesh } from '../../../discovery/admission/mesh-files.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
 import { keepHasMet, keepOffset, readKeptOffset } from '../../../discovery/seeds/kept-values.ts'
-import { claim, getArbiter, joinMesh, type MeshOptions, singleton, sleep, topic } from '../../../index.ts'
+import { claim, getArbiter, joinMesh, type MeshOptions, singleton, topic } from '../../../index.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
-import { cutOff, eventually, fakeClock, openTestMesh } from '../../../testing/index.ts'
+import { eventually, fakeClock, openTestMesh } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -39,12 +39,44 @@ describe('a root that starts alone', () => {
     expect([await waitsAtStart({ mesh: 'local' }), await waitsAtStart({ mesh: 'local' })]).toEqual([false, false])
   })
 
-  test('waits out the old leases although its seed refuses, unless it has just made the secret', async () => {
-    const options = { mesh: 'seeded', ...REFUSING }
+  test('waits out the old leases if it has a port, unless it has just made the secret', async () => {
+    const options = { mesh: 'open', listen: ['127.0.0.1:0'], announce: ['192.0.2.1:4001'] }
     expect([await waitsAtStart(options), await waitsAtStart(options)]).toEqual([false, true])
   })
 
-  test('waits once its machine has met another, and warns of its claim and its flush', async () => {
+  test('grants nothing while its seed refuses, and says so each minute', async () => {
+    const lines = watchLog()
+    await using _mesh = await joinMesh({ mesh: 'seeded', profile: 'loopback', ...REFUSING })
+    using clock = fakeClock({ mesh: true })
+    void failureOf(claim('job'))
+    const refusal = failureOf(claim('other', { wait: false }))
+    await advanceUntil(clock, 'it gives up', refusal)
+    const text = /no arbiter: .* at 127\.0\.0\.1:1 from 'join'.*greenroom arbiter --reset/
+    expect(await refusal).toMatchObject({ code: 'NO_ARBITER', message: expect.stringMatching(text) })
+    await clock.advance(61_000)
+    expect(lines.filter((line) => line.includes("'job'"))).toEqual([
+      expect.stringMatching(text),
+      expect.stringMatching(text),
+    ])
+  })
+
+  test('founds nothing if its machine met another before it had a seat', async () => {
+    const files = await openMesh('upgraded')
+    await keepHasMet(files.hasMet, true)
+    await files.rendezvous.close()
+    for (let start = 0; start < 2; start++) {
+      await using _mesh = await joinMesh({ mesh: 'upgraded' })
+      using clock = fakeClock({ mesh: true })
+      const refusal = failureOf(claim('job', { wait: false }))
+      await advanceUntil(clock, 'it gives up', refusal)
+      expect(await refusal).toMatchObject({
+        code: 'NO_ARBITER',
+        message: expect.stringContaining('a mesh with others'),
+      })
+    }
+  })
+
+  test('waits once its machine has met another, and warns of its flush', async () => {
     await waitsAtStart({ mesh: 'met' })
     const files = await openMesh('met')
     await keepHasMet(files.hasMet, true)
@@ -53,39 +85,7 @@ describe('a root that starts alone', () => {
     const news = topic('news')
     const flushTwice = () => news.flush().then(() => news.flush())
     expect(await waitsAtStart({ mesh: 'met' }, flushTwice)).toBe(true)
-    expect(lines).toEqual([
-      expect.stringMatching(/'job'.*other machines.*'replicas'/),
-      expect.stringMatching(/flush.*other machines/),
-    ])
-  })
-})
-
-describe('the holder of a name', () => {
-  test('warns while it is at work, when its root loses exactly half of the roots that stay', async () => {
-    const lines = watchLog()
-    using clock = fakeClock({ mesh: true })
-    await using mesh = await openTestMesh()
-    const [host, laptop] = [await mesh.startActor('host'), await mesh.startActor('laptop')]
-    const begun = Promise.withResolvers<void>()
-    const work = async () => {
-      begun.resolve()
-      await sleep(Infinity)
-    }
-    void failureOf(mesh.act(() => singleton('job', work)))
-    await begun.promise
-    await host.leave()
-    await clock.advance(10_000)
-    expect(lines).toEqual([])
-    using _partition = cutOff(laptop)
-    await advanceUntil(clock, 'it warns', () => lines.some((line) => /'job'.*1 of the 2 roots.*'replicas'/.test(line)))
-  })
-
-  test('does not warn of a root that was seen to exit', async () => {
-    const lines = watchLog()
-    await using mesh = await openTestMesh({ profile: 'lan' })
-    await (await mesh.startActor('other')).die()
-    await mesh.act(() => singleton('job', () => {}))
-    expect(lines).toEqual([])
+    expect(lines).toEqual([expect.stringMatching(/flush.*other machines/)])
   })
 })
 

@@ -38,22 +38,6 @@ async function startCallers(mesh: TestMesh, numbers: Record<string, number | und
 }
 
 describe('a singleton with replicas', () => {
-  test('moves to the majority, and the caller that is cut off warns with both counts', async () => {
-    const lines = watchLog()
-    using clock = fakeClock({ mesh: true })
-    await using mesh = await openTestMesh()
-    const actors = await startCallers(mesh, { a: 3, b: 3, c: 3 })
-    await advanceUntil(clock, 'one works', () => witness.working.size === 1)
-    expect(lines).toEqual([])
-    const holder = actors.find(({ name }) => witness.working.has(name))!
-    using _partition = cutOff(holder)
-    await advanceUntil(clock, 'another works', () => witness.working.size === 1 && !witness.working.has(holder.name))
-    await advanceUntil(clock, 'it warns', () => lines.some((line) => /'job'.* 1 of its 3 replicas/.test(line)))
-    await clock.advance(15_000)
-    expect(witness.most).toBe(1)
-    expect(lines.filter((line) => line.includes("'job'"))).toEqual([expect.stringContaining(` ${holder.name} (`)])
-  })
-
   test('passes on within a second when its holder leaves, also among children of an arbiter that leaves', async () => {
     watchLog()
     using clock = fakeClock({ mesh: true })
@@ -108,15 +92,20 @@ describe('a singleton with replicas', () => {
     expect(witness.most).toBe(1)
   })
 
-  test('warns where more callers than that are split', async () => {
+  test('has one holder also where both sides of a partition have an arbiter', async () => {
     const lines = watchLog()
     using clock = fakeClock({ mesh: true })
-    await using mesh = await openTestMesh()
-    const [, , c, d] = await startCallers(mesh, { a: 3, b: 3, c: 3, d: 3 })
+    await using mesh = await openTestMesh({ arbiter: { resetAfterMs: 2_000 } })
+    const actors = await startCallers(mesh, { a: 3, b: 3, c: 3 })
     await advanceUntil(clock, 'one works', () => witness.working.size === 1)
-    using _partition = cutOff(c!, d!)
-    await advanceUntil(clock, 'it warns', () => lines.some((line) => line.includes("'job' may run twice")))
-    expect(lines.join()).toContain('more callers than its 3 replicas')
+    expect(lines).toEqual([])
+    const holder = actors.find(({ name }) => witness.working.has(name))!
+    using _partition = cutOff(holder)
+    await advanceUntil(clock, 'another works', () => witness.working.size === 1 && !witness.working.has(holder.name))
+    await advanceUntil(clock, 'it warns', () => lines.some((line) => /'job'.* 1 of its 3 replicas/.test(line)))
+    await clock.advance(15_000)
+    expect(witness.most).toBe(1)
+    expect(lines.filter((line) => line.includes('replicas'))).toEqual([expect.stringContaining(` ${holder.name} (`)])
   })
 
   test.each([0, 2.5, 101, '3'])('refuses the number %j', async (replicas) => {

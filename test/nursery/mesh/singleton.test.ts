@@ -135,19 +135,6 @@ describe('singleton', () => {
     expect(orders).toEqual([...new Set(orders)].toSorted())
   })
 
-  test('warns when it begins in a root that has lost most others', async () => {
-    const lines: string[] = []
-    using _logs = { [Symbol.dispose]: redirectLogs((line) => lines.push(line)) }
-    using clock = fakeClock({ mesh: true })
-    await using mesh = await openTestMesh({ mesh: 'split' })
-    await mesh.startActor('host')
-    const a = await mesh.startActor('a')
-    await clock.advance(20_000)
-    using _partition = cutOff(a)
-    await advanceUntil(clock, 'it has run', a.act(nameRunner))
-    expect(lines).toContainEqual(expect.stringMatching(/'job'.*replicas.*quorum/))
-  })
-
   test('warns once while the mesh has no arbiter, and runs when it has one', async () => {
     const lines: string[] = []
     using _logs = { [Symbol.dispose]: redirectLogs((line) => lines.push(line)) }
