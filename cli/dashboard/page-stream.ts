@@ -88,7 +88,8 @@ export class PageStream implements Viewer {
     return {
       ...this.#changesIn({
         status,
-        arbiter: arbiter && { ...names.named(refOf(arbiter)), term: arbiter.term, provisional: arbiter.provisional },
+        arbiter: arbiter && { ...names.named(refOf(arbiter)), term: arbiter.term },
+        waits: this.#feed.meshView?.snapshot().election.waits ?? null,
         links: linksOf(model),
         gossip: (this.focus.gossip === true ? this.#feed.gossip() : undefined) ?? null,
         ...featureFields((fields) => fields.update?.(model)),

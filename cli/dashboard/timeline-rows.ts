@@ -95,9 +95,8 @@ function sentenceOf(event: MeshEvent): string {
   if (event.type === 'spawned')
     return `${showRef(event.actor)} ${event.restarts === 0 ? 'started' : 'restarted'} ${showRef(event.child)}`
   if (event.type === 'silent') return `events of ${showRef(event.actor)} are missing: ${visible(event.why)}`
-  if (event.type !== 'arbiter') return showEvent(event)
-  if (event.actor === undefined) return `there is no arbiter after term ${event.term}`
-  return `${showRef(event.actor)} is the ${event.provisional ? 'provisional ' : ''}arbiter in term ${event.term}`
+  if (event.type === 'arbiter' && event.actor === undefined) return `there is no arbiter after term ${event.term}`
+  return showEvent(event)
 }
 
 function classify(

@@ -110,10 +110,13 @@ function declare(declaration: Declaration) {
       )
       .option('--web <address>', "the dashboard's loopback port, such as :7070; default any free port")
       .option('--no-open', "only prints the dashboard's address; by default BROWSER or the system's browser opens it"),
-    arbiter: look('arbiter', 'shows the arbiter of a mesh and its electors', [
-      'greenroom arbiter',
+    arbiter: look('arbiter', 'shows the arbiter of a mesh, its electors, and which of them are missing', [
       'greenroom arbiter --json',
-    ]),
+      'greenroom arbiter --reset --yes',
+    ])
+      .option('--reset', 'makes one machine the only elector, when most electors are gone for good')
+      .option('-y, --yes', 'confirms that the missing machines are off; without it, --reset only names them')
+      .option('--timeout <time>', 'how long to wait for replies, and for the new arbiter; default 1m', readTimeout),
     describe: look('describe', "shows an actor's functions, call counts, latency and latest errors", [
       'greenroom describe gretchen',
       'greenroom describe GBRWcoNn --json',

@@ -54,23 +54,21 @@ export function judgeMesh(facts: MeshFacts): Finding[] {
   ].filter((finding) => finding !== undefined)
 }
 
-function judgeArbiter({ snapshot: { arbiter, election } }: MeshFacts): Finding {
+function judgeArbiter({ snapshot: { arbiter, election }, roots }: MeshFacts): Finding {
   if (arbiter === null)
     return problem(
       'arbiter',
-      `there is no arbiter: the highest term is ${election.term}`,
-      election.mode === 'quorum'
-        ? 'a majority of the declared electors has to be up and reach each other: start those that are missing'
-        : "an election takes a few seconds: try again, then check 'greenroom events'",
+      `there is no arbiter, so claims and singletons wait: the highest term is ${election.term}`,
+      visible(election.waits ?? "an election takes a few seconds: try again, then check 'greenroom events'"),
     )
   const who = `${showRef(arbiter)} is the arbiter in term ${arbiter.term}`
-  if (arbiter.provisional)
-    return warning(
-      'arbiter',
-      `${who}, provisionally: it sees less than half of the roots that it saw before`,
-      "the mesh may be partitioned, with an arbiter on each side: check the network to the missing machines, and run 'greenroom ban' on one of them to see whether this machine is banned",
-    )
-  return ok('arbiter', who)
+  const hosts = new Set(roots.flatMap(({ vitals }) => vitals?.host ?? []))
+  if (election.mode === 'quorum' || election.electors?.length !== 1 || hosts.size < 2) return ok('arbiter', who)
+  return note(
+    'arbiter',
+    `${who}, and its machine is the only elector: if that is lost, claims and singletons wait until it returns`,
+    "run a root with a port on three machines; if there are three, their 'join' names only this one, so list them all",
+  )
 }
 
 /** A machine cut off from the mesh that it joined would pass all other checks. */

@@ -46,6 +46,7 @@ export class MeshWatcher {
     return {
       mesh: this.#meshView.mesh,
       model: this.#reader.model,
+      waits: this.#meshView.snapshot().election.waits,
       now,
       tree: this.#tree,
       log: this.#logs.log?.lines ?? [],

@@ -6,6 +6,8 @@ import type { MeshModel } from '../kit/model/mesh-model.ts'
 export interface ScreenData {
   readonly mesh: string
   readonly model: MeshModel
+  /** While there is no arbiter: which electors are missing, and what to do. */
+  readonly waits?: string | null | undefined
   /** Milliseconds since 1970. */
   readonly now: number
   /** The tree of the actor in the detail view, or why it could not be read. */

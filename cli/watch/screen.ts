@@ -73,9 +73,11 @@ export function drawScreen(seen: ScreenData, view: ViewState, size: Size): Scree
     const lines = fill([[span(`needs ${MIN_COLUMNS} x ${MIN_ROWS}`)]], size)
     return { lines, page: { rows: [], shown: [], height: 1, length: 0, below } }
   }
-  const body = { columns: size.columns, rows: size.rows - FRAME_ROWS }
+  const waits = seen.waits ? wrap(visible(seen.waits), size.columns).slice(0, (size.rows - FRAME_ROWS) / 2) : []
+  const body = { columns: size.columns, rows: size.rows - FRAME_ROWS - waits.length }
   const { lines, ...page } = view.helping ? helpBody(body) : drawBody(seen, view, body)
-  const whole = [header(seen, view, size.columns), secondLine(seen, view, size.columns), ...fill(lines, body)]
+  const top = [header(seen, view, size.columns), ...waits.map((text) => [span(text, 'warn')])]
+  const whole = [...top, secondLine(seen, view, size.columns), ...fill(lines, body)]
   const screen = fill([...whole, footer(seen, view, chosenRow(view, page) !== undefined, size.columns)], size)
   return { lines: screen, page: { ...page, below } }
 }
@@ -217,12 +219,7 @@ function header({ mesh, model, now }: ScreenData, { paused }: ViewState, columns
   const roots = model.actors.filter(({ member }) => member.parent === null).length
   const { arbiter } = model
   const rules =
-    arbiter === null
-      ? span('no arbiter', 'warn')
-      : span(
-          `arbiter ${showName(arbiter)}, term ${arbiter.term}${arbiter.provisional ? ', provisional' : ''}`,
-          arbiter.provisional ? 'warn' : 'accent',
-        )
+    arbiter === null ? span('no arbiter', 'warn') : span(`arbiter ${showName(arbiter)}, term ${arbiter.term}`, 'accent')
   const counts = `${showCount(roots, 'root')}, ${showCount(model.actors.length, 'actor')}`
   const left: Line = [span(visible(mesh), 'strong'), span(`  ${counts}  `), rules]
   return withEnd(left, [span(paused ? 'PAUSED ' : '', 'warn'), span(showTime(now, now).slice(0, 8))], columns)

@@ -35,7 +35,7 @@ function declare(declaration: Declaration) {
       )
       .option(...TIMEOUT),
     why: declaration
-      .ofMesh('why', 'explains from the history why an actor ended, or why a deployment was reverted', [
+      .ofMesh('why', 'explains why an actor ended or waits for an arbiter, or why a deployment was reverted', [
         'greenroom why gretchen',
         'greenroom why GBRWcoNn --json',
       ])

@@ -1,3 +1,4 @@
+import { failAfter, observeMesh } from '../../../index.ts'
 import { explainActor, type Explanation, type HistoryEntry, type HistorySourceOptions } from '../../../observe.ts'
 import { type MeshCommandOptions, withMeshName } from '../../kit/mesh/with-mesh.ts'
 import { describeEntry, showActor, showEntry, showHistoryGap } from '../../kit/output/show-entry.ts'
@@ -5,12 +6,17 @@ import { shortId, visible } from '../../kit/output/text.ts'
 import { isPrintedName, readPrinted } from '../../../node/input/names.ts'
 import { unquote } from '../../../node/input/unquote.ts'
 
-/** Prints why an actor ended, or a deployment was reverted. Returns the exit code. */
+const WAITS_MS = 5_000
+
+/** Prints why an actor ended or waits for an arbiter, or why a deployment was reverted. Returns the exit code. */
 export async function why(actor: string, options: MeshCommandOptions): Promise<number> {
   return await withMeshName(options, async (mesh, output) => {
     const source = { mesh, timeoutMs: options.timeout }
     const explanation = await explainTyped(actor, source)
-    if (output.json) return await output.document(explanation)
+    // Unlike the history, this needs a running mesh. The gaps say if there is none.
+    const waits = await failAfter(options.timeout ?? WAITS_MS, () => whyNoArbiter(mesh)).catch(() => null)
+    if (output.json) return await output.document({ ...explanation, waits })
+    if (waits !== null) await output.line(`claim, singleton and runOnArbiter wait for an arbiter: ${visible(waits)}`)
     for (const gap of explanation.gaps) output.note(`missing: ${showHistoryGap(gap)}`)
     const { reverts, state } = explanation
     if (reverts !== undefined) {
@@ -20,6 +26,11 @@ export async function why(actor: string, options: MeshCommandOptions): Promise<n
     }
     for (const line of await linesOf(explanation, source)) await output.line(line)
   })
+}
+
+async function whyNoArbiter(mesh: string): Promise<string | null> {
+  await using observer = await observeMesh({ mesh })
+  return (await observer.snapshot({ limit: 0 })).election.waits ?? null
 }
 
 /** Also takes an actor in quotes, or as commands print it. In `name (id)`, both parts must match. */

@@ -19,11 +19,11 @@ export function showEvent(event: MeshEvent): string {
         : `${showRef(event.seenBy)} has joined the mesh`
     case 'arbiter':
       if (event.actor === undefined) return `there is no arbiter; the term is ${event.term}`
-      return `${showRef(event.actor)} is the arbiter in term ${event.term}${event.provisional ? ', provisionally' : ''}`
+      return `${showRef(event.actor)} is the arbiter in term ${event.term}`
     case 'stands':
       return `${showRef(event.seenBy)} asks for votes in term ${event.term}`
     case 'electorate':
-      return `votes are not counted: ${ELECTORATE[event.problem]} ${visible(event.names.join(', '))}`
+      return `votes are not counted: ${ELECTORATE[event.problem] ?? `${visible(event.problem)}:`} ${visible(event.names.join(', '))}`
     case 'suspected':
       return `${showRef(event.peer)} is suspected to be dead by ${showRef(event.by)}`
     case 'refuted':
@@ -89,7 +89,6 @@ const ACTS = {
 } as const
 const ELECTORATE = {
   differs: 'another electorate is declared by',
-  crowded: 'there are too many electors:',
   doubled: 'several have the name',
   incomplete: 'electors are missing:',
 } as const

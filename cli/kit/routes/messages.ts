@@ -148,7 +148,9 @@ export interface Update {
   now: number
   hello?: { readonly page: string; readonly mesh: string; readonly mayAct: boolean }
   status?: MeshStatus
-  arbiter?: (Ref & { readonly term: number; readonly provisional: boolean }) | null
+  arbiter?: (Ref & { readonly term: number }) | null
+  /** While there is no arbiter: which electors are missing, and what to do. */
+  waits?: string | null
   /** With `reset`, `set` lists every actor. */
   actors?: { readonly reset: boolean; readonly set: readonly ActorRow[]; readonly remove: readonly string[] }
   links?: readonly TreeLink[]

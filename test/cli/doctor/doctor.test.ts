@@ -89,7 +89,7 @@ function root(name: string, more: Partial<RootFacts> = {}, vitals: object = {}):
 }
 
 function mesh(roots: readonly RootFacts[], snapshot: object = {}): MeshFacts {
-  const arbiter = { name: 'a', id: 'id-of-a', term: 2, provisional: false }
+  const arbiter = { name: 'a', id: 'id-of-a', term: 2 }
   const well = { arbiter, election: { term: 2, mode: 'elastic' }, suspicions: [], counts: { lost: 0 }, counters: {} }
   return { snapshot: { ...well, ...snapshot }, roots, host: 'here', joined: false } as unknown as MeshFacts
 }
@@ -143,10 +143,17 @@ describe('a mesh', () => {
     expect(routes).toHaveLength(1)
   })
 
-  test('without an arbiter is broken, with a provisional one it needs care, and suspicions and losses are told', () => {
+  test('is told that it has one elector only if it has several machines, and none are declared', () => {
+    const severities = (host: string, electors: string[], mode = 'elastic'): string[] =>
+      findings(judgeMesh(mesh([root('a'), root('b', {}, { host })], { election: { mode, electors } })), 'arbiter')
+    expect(severities('there', ['a'])).toEqual(['note'])
+    expect(severities('here', ['a'])).toEqual(['ok'])
+    expect(severities('there', ['a', 'b', 'c'])).toEqual(['ok'])
+    expect(severities('there', ['a'], 'quorum')).toEqual(['ok'])
+  })
+
+  test('without an arbiter is broken, and suspicions and losses are told', () => {
     expect(findings(judgeMesh(mesh([], { arbiter: null })), 'arbiter')).toEqual(['problem'])
-    const arbiter = { name: 'a', id: 'id-of-a', term: 2, provisional: true }
-    expect(findings(judgeMesh(mesh([], { arbiter })), 'arbiter')).toEqual(['warning'])
     const suspicions = [{ accused: { name: 'b', id: 'x' }, by: [{ name: '', id: 'y' }], forMs: 1, inMs: 1 }]
     const judged = judgeMesh(mesh([], { suspicions, counts: { lost: 2 } }))
     expect([findings(judged, 'suspicions'), findings(judged, 'lost')]).toEqual([['warning'], ['note']])

@@ -106,6 +106,13 @@ const textAt = (view: ViewState, columns: number, rows: number, what: ScreenData
   drawScreen(what, view, { columns, rows }).lines.map(textOf).join('\n')
 
 describe('the screen', () => {
+  test('says as text which electors are missing, above the actors', () => {
+    const waits = `'evil\u001b[2J' is missing. ${'Start it. '.repeat(8)}Or run: greenroom arbiter --reset`
+    const text = textAt(START, 80, 24, { ...seen, waits })
+    expect(text.split('\n')).toHaveLength(24)
+    expect(text).toMatch(/'evil\\x1b\[2J' is missing.*greenroom arbiter --reset.*hamlet.*q quit/s)
+  })
+
   test('lists deployments in a tab that appears with the first, with the whole error of the selected one', () => {
     const model = meshOf()
     const show = (view: Partial<ViewState>): string =>
