@@ -2,20 +2,9 @@ import type { VerifiedRecord } from '../../discovery/core/registry/fact.ts'
 import type { TimerName } from '../../discovery/core/state/input.ts'
 import type { CoreState } from '../../discovery/core/state/state.ts'
 import type { ProfileName } from '../../discovery/records/profile.ts'
-import type { ActorRecord, SignedRecord } from '../../discovery/records/record.ts'
-
-/** A machine: one for each tree. Its clocks are wrong in their own way. */
-export interface Place {
-  readonly name: string
-  /** What its wall clock is wrong by, in milliseconds. */
-  readonly offset: number
-  /** How fast its clocks run: 1 is right. */
-  readonly rate: number
-  /** Whether the machine is there at all: one without power refuses nothing, it is silent. */
-  up: boolean
-  /** Until when its processor is busy with handshakes, in virtual time. */
-  busyUntil: number
-}
+import type { ActorRecord, SeatAdvert, SignedRecord } from '../../discovery/records/record.ts'
+import { PROTOCOL } from '../../node/system/release-floor.ts'
+import type { Place } from './places.ts'
 
 /** What an actor is made with. */
 export interface Birth {
@@ -25,7 +14,7 @@ export interface Birth {
   readonly place: Place
   readonly core: CoreState
   readonly isOlder: boolean
-  readonly isRelayed: boolean
+  readonly address: string
   readonly index: number
   readonly bornAt: number
   readonly above?: { readonly parent: string; readonly root: string } | undefined
@@ -42,8 +31,8 @@ export class SimulatedActor {
   readonly core: CoreState
   /** Whether it runs the core of the last release. */
   readonly isOlder: boolean
-  /** Whether its address is a relayed one, so that it has no port. */
-  readonly isRelayed: boolean
+  /** Its machine's well-known port, a port of this life, or a relayed address. */
+  readonly address: string
   /** The number of this life in its simulation, from 0. */
   readonly index: number
   readonly bornAt: number
@@ -62,28 +51,28 @@ export class SimulatedActor {
   /** Changes of the record's content that a program asked for. */
   edits = 0
 
-  constructor({ id, name, inc, place, core, isOlder, isRelayed, index, bornAt, above }: Birth) {
+  constructor({ id, name, inc, place, core, isOlder, address, index, bornAt, above }: Birth) {
     this.id = id
     this.name = name
     this.inc = inc
     this.place = place
     this.core = core
     this.isOlder = isOlder
-    this.isRelayed = isRelayed
+    this.address = address
     this.index = index
     this.bornAt = bornAt
     this.parent = above?.parent
     this.root = above?.root ?? id
   }
 
-  /** An address of this life: a later life of the same peer id listens elsewhere. */
-  get address(): string {
-    return `${addressOf(this.id, this.index)}${this.isRelayed ? '/p2p-circuit' : ''}`
-  }
-
   /** The profile that its record names. */
   get profile(): ProfileName {
     return this.core.profile.name
+  }
+
+  /** What its record says of its seat. */
+  get seat(): SeatAdvert | undefined {
+    return this.core.seat?.advert
   }
 
   /** What the process reads from a clock that never goes back, when `now` is the virtual time. */
@@ -106,11 +95,13 @@ export class SimulatedActor {
 /** What a record says of an actor. */
 type Described = Pick<SimulatedActor, 'id' | 'name' | 'parent' | 'root' | 'address' | 'edits'> & {
   readonly profile?: ProfileName | undefined
+  readonly seat?: SeatAdvert | undefined
+  readonly isOlder?: boolean
 }
 
 /** The record of an actor, whether it is simulated or not. */
 export function signAs(
-  { id, name, parent, root, address, edits, profile }: Described,
+  { id, name, parent, root, address, edits, profile, seat, isOlder }: Described,
   { inc, rev, seq, status }: Pick<ActorRecord, 'inc' | 'rev' | 'seq' | 'status'>,
 ): VerifiedRecord {
   const record: ActorRecord = {
@@ -126,6 +117,8 @@ export function signAs(
     addrs: [address],
     modules: [],
     ...(parent === undefined && profile !== undefined ? { profile } : {}),
+    ...(isOlder === true ? {} : { protocol: PROTOCOL }),
+    ...(seat === undefined ? {} : { seat }),
     meta: edits === 0 ? {} : { version: String(edits) },
   }
   return { record, signed: seal(record) }

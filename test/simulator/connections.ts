@@ -2,6 +2,7 @@ import type { DialOutcome, Input } from '../../discovery/core/state/input.ts'
 import { otherEnd } from './actor.ts'
 import type { Link, SimulatedActor } from './actor.ts'
 import type { Network } from './network.ts'
+import type { Place } from './places.ts'
 import { between } from './rng.ts'
 import type { Rng } from './rng.ts'
 import type { VirtualClock } from './virtual-clock.ts'
@@ -19,6 +20,8 @@ const newsOfEnd = 500
 export interface ConnectionEvents {
   /** Whoever has this peer id now, running or not. */
   latest(peerId: string): SimulatedActor | undefined
+  /** The root that listens on a machine's well-known port. */
+  listenerOn(place: Place): SimulatedActor | undefined
   give(actor: SimulatedActor, input: Input): void
   onLink(link: Link): void
   onUnlink(link: Link): void
@@ -89,6 +92,22 @@ export class Connections {
     })
   }
 
+  /** Dials a machine's well-known port. Tells who answers there, and after how many milliseconds. */
+  identify(
+    actor: SimulatedActor,
+    place: Place | undefined,
+  ): { after: number; outcome: SimulatedActor | 'refused' | 'failed' } {
+    const silence = { after: actor.core.profile.dialTimeout, outcome: 'failed' } as const
+    if (place?.up !== true) return silence
+    const refusal = { after: 2 * this.#network.distance(actor.place, place), outcome: 'refused' } as const
+    if (this.#network.refuses(actor.place, place)) return refusal
+    if (!this.#network.open(actor.place, place)) return silence
+    const target = this.#events.listenerOn(place)
+    if (target === undefined) return refusal
+    const after = this.#setupTime(actor, target) + Math.max(0, target.pausedUntil - this.#clock.now)
+    return after > silence.after ? silence : { after, outcome: target }
+  }
+
   /** Closes the connection between two living actors; both ends notice some time. */
   break(link: Link): void {
     if (!link.up) return
@@ -147,6 +166,7 @@ export class Connections {
     const link = this.#network.link(actor, target)
     if (link !== undefined) {
       const isRemote = actor.place !== target.place
+      if (isRemote) for (const { place } of [actor, target]) place.hasMet = true
       this.#events.give(target, { type: 'connected', peerId: actor.id, isRemote })
       this.#events.give(actor, { type: 'connected', peerId: target.id, isRemote })
       this.#events.onLink(link)

@@ -33,6 +33,7 @@ function main({ firstSeed, seeds, keep, trace, json, ...planOptions }: Options):
   const started = performance.now()
   const failed: { seed: number; law: string; breaches: readonly string[] }[] = []
   let elections = 0
+  let resets = 0
   let events = 0
   let last: Outcome | undefined
   const writeProgress = progressWriter()
@@ -44,6 +45,7 @@ function main({ firstSeed, seeds, keep, trace, json, ...planOptions }: Options):
     const outcome = runPlan(plan, { keepTrace: trace, onProgress })
     last = outcome
     elections += outcome.elections
+    resets += Number(outcome.wasReset)
     events += outcome.events
     if (trace > 0 && !json) console.log(outcome.lines.join('\n'))
     if (outcome.law === undefined) continue
@@ -52,11 +54,13 @@ function main({ firstSeed, seeds, keep, trace, json, ...planOptions }: Options):
   }
   const seconds = (performance.now() - started) / 1_000
   if (json)
-    console.log(JSON.stringify({ firstSeed, seeds, seconds, events, elections, failed, hash: last?.hash }, null, 2))
+    console.log(
+      JSON.stringify({ firstSeed, seeds, seconds, events, elections, resets, failed, hash: last?.hash }, null, 2),
+    )
   else {
     const hash = seeds === 1 && last !== undefined ? `, trace ${last.hash}` : ''
     console.log(
-      `${seeds} ${seeds === 1 ? 'seed' : 'seeds'} from ${firstSeed}: ${failed.length} broke a law; ${elections} elections, ${events} events in ${seconds.toFixed(1)} s${hash}`,
+      `${seeds} ${seeds === 1 ? 'seed' : 'seeds'} from ${firstSeed}: ${failed.length} broke a law; ${elections} elections, ${resets} resets, ${events} events in ${seconds.toFixed(1)} s${hash}`,
     )
   }
   if (failed.length > 0) process.exitCode = 1

@@ -1,4 +1,5 @@
-import type { Link, Place, SimulatedActor } from './actor.ts'
+import type { Link, SimulatedActor } from './actor.ts'
+import type { Place } from './places.ts'
 import { between } from './rng.ts'
 import type { Rng } from './rng.ts'
 import { hashText } from './trace.ts'

@@ -3,10 +3,9 @@ import { profiles } from '../../discovery/records/profile.ts'
 import type { ProfileName } from '../../discovery/records/profile.ts'
 import { faultNames } from './faults/all.ts'
 import type { FaultName } from './faults/all.ts'
-import type { Electorate } from './laws/law.ts'
-import { OVERLAP_UP_TO } from './plan.ts'
-import type { Mode, PlanOptions } from './plan.ts'
-import { SMALL_MESH } from './run-plan.ts'
+import { JOININGS } from './places.ts'
+import { OVERLAP_UP_TO, SMALL_MESH } from './plan.ts'
+import type { Electorate, Mode, PlanOptions } from './plan.ts'
 import { targets } from './targets/measures.ts'
 
 /** What the command line asks for. */
@@ -34,6 +33,7 @@ npm run simulate -- --nodes 1000 --seed 42 --fault partition
                                                   how many roots start, and which faults (a list with commas)
 npm run simulate -- --mode safety                 faults all the time; default liveness: faults stop, and all must heal
 npm run simulate -- --electorate quorum           default elastic
+npm run simulate -- --joining dns                 ${JOININGS.join(', ')}; default: the seed chooses
 npm run simulate -- --profile lan                 loopback (default), lan or wan
 npm run simulate -- --profile wan --mixed         roots of all three profiles, for as long as the slowest needs
 npm run simulate -- --relayed                     half of the roots have no port
@@ -45,7 +45,7 @@ npm run simulate -- --targets                     prints the table of docs/inter
 npm run simulate -- --json                        as JSON
 faults: ${faultNames.join(', ')}
 
-Above ${SMALL_MESH} nodes, roots join through three seeds and messages are not encoded. Above ${OVERLAP_UP_TO} nodes, faults do not
+Above ${SMALL_MESH} nodes, invited roots know three others, and messages are not encoded. Above ${OVERLAP_UP_TO} nodes, faults do not
 overlap: the pause before a fault counts from the end of the last one, so there are fewer.
 Every law is checked at every size. A run of more than five seconds shows its progress on stderr.`
 
@@ -64,6 +64,7 @@ export function readOptions(args: readonly string[]): Options | undefined {
       fault: { type: 'string' },
       mode: { type: 'string', default: 'liveness' },
       electorate: { type: 'string', default: 'elastic' },
+      joining: { type: 'string' },
       profile: { type: 'string', default: 'loopback' },
       disturbed: { type: 'string' },
       warm: { type: 'boolean', default: false },
@@ -91,6 +92,7 @@ export function readOptions(args: readonly string[]): Options | undefined {
     faults: values.fault?.split(',').map((name) => oneOf<FaultName>('--fault', name, faultNames)),
     mode: oneOf<Mode>('--mode', values.mode, ['liveness', 'safety']),
     electorate: oneOf<Electorate>('--electorate', values.electorate, ['elastic', 'quorum']),
+    joining: values.joining === undefined ? undefined : oneOf('--joining', values.joining, JOININGS),
     profile: oneOf<ProfileName>('--profile', values.profile, Object.keys(profiles) as ProfileName[]),
     disturbed: values.disturbed === undefined ? undefined : whole('--disturbed', values.disturbed, 0, 86_400_000),
     warm: values.warm,

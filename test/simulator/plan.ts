@@ -1,14 +1,20 @@
+import { DNS_CACHE_MS } from '../../discovery/core/election/closed-seats.ts'
 import { MAX_ELECTORS } from '../../discovery/core/state/quorum.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import type { ProfileName } from '../../discovery/records/profile.ts'
-import { faults, usualFaults } from './faults/all.ts'
+import { faults, ROLL_FAULTS, usualFaults } from './faults/all.ts'
 import type { FaultName } from './faults/all.ts'
-import type { Electorate } from './laws/law.ts'
+import { JOININGS } from './places.ts'
+import type { Joining } from './places.ts'
 import { between, pick, seeded, shuffled, wholeBetween } from './rng.ts'
 import type { Rng } from './rng.ts'
+import type { SimulationOptions } from './simulation-options.ts'
 
 /** Random faults all the time (only what must hold at every step is checked), or faults that stop, and peace. */
 export type Mode = 'safety' | 'liveness'
+
+/** Whether the arbiter chooses its electors, or they are declared. */
+export type Electorate = 'elastic' | 'quorum'
 
 /** What a plan is made from; the rest follows from the seed. */
 export interface PlanOptions {
@@ -16,6 +22,8 @@ export interface PlanOptions {
   readonly mode?: Mode | undefined
   readonly electorate?: Electorate | undefined
   readonly profile?: ProfileName | undefined
+  /** How the machines find each other; the seed chooses when left out. Declared electors are always invited. */
+  readonly joining?: Joining | undefined
   /** Roots at the beginning; 3 to 12 when left out. */
   readonly nodes?: number | undefined
   /** Kinds of faults; some of all when left out. */
@@ -45,7 +53,10 @@ export interface Plan {
   readonly electorate: Electorate
   readonly profile: ProfileName
   readonly disturbed: number
-  readonly skewed: boolean
+  /** The machines, their clocks and their way to join. */
+  readonly world: Pick<SimulationOptions, 'joining' | 'listed' | 'dnsCacheMs' | 'skew'>
+  /** Whether every root calls one singleton. */
+  readonly isContended: boolean
   /** Names of the electors, or how many there are, of a declared electorate. */
   readonly quorum: readonly string[] | number | undefined
   /** What the plan was made from. */
@@ -56,6 +67,11 @@ export interface Plan {
 
 /** With more roots than this, one fault happens at a time. Overlapping partitions split a mesh into single roots. */
 export const OVERLAP_UP_TO = 200
+
+/** The most roots that are simulated in full detail. */
+export const SMALL_MESH = 32
+/** In the other ways, each root would dial all others. */
+const LARGE_JOININGS: readonly Joining[] = ['invitation', 'host', 'list']
 
 /** Makes the plan of a seed: the same one every time. */
 export function makePlan(options: PlanOptions): Plan {
@@ -91,8 +107,30 @@ export function makePlan(options: PlanOptions): Plan {
   for (let claims = wholeBetween(rng, 0, 40); claims > 0; claims--) {
     add(between(rng, 0, disturbed), 'claim', between(rng, ...faults.claim.lasts) * scale)
   }
+  if (options.faults === undefined && options.joining === undefined && mayOverlap) {
+    for (let more = wholeBetween(rng, 0, 8); more > 0; more--) {
+      const kind = pick(rng, ROLL_FAULTS)!
+      const [low, high] = faults[kind].lasts
+      add(between(rng, 0, disturbed), kind, between(rng, low, high) * scale)
+    }
+  }
   happenings.sort((a, b) => a.at - b.at)
-  return { seed, mode, electorate, profile, disturbed, skewed, quorum, given: options, happenings }
+  const world = worldOf(options, rng, skewed, kinds.includes('diskLost'))
+  const isContended = rng() < 0.7 && mayOverlap
+  return { seed, mode, electorate, profile, disturbed, world, isContended, quorum, given: options, happenings }
+}
+
+function worldOf(options: PlanOptions, rng: Rng, skewed: boolean, losesDisks: boolean): Plan['world'] {
+  const drawn = pick(rng, (options.nodes ?? 0) > SMALL_MESH ? LARGE_JOININGS : JOININGS)
+  const joining = options.electorate === 'quorum' ? 'invitation' : (options.joining ?? drawn)
+  // Where all machines can lose their files, only their clocks keep the tokens rising.
+  const mayForget = joining === 'dns' || (joining === 'list' && losesDisks)
+  return {
+    joining,
+    listed: pick(rng, [2, 3, 3, 5, 7]),
+    dnsCacheMs: pick(rng, [0, 5_000, DNS_CACHE_MS]),
+    skew: skewed ? (mayForget ? 'slightly' : 'hours') : undefined,
+  }
 }
 
 /** The plan with only some of its happenings, by their numbers. */
@@ -119,7 +157,6 @@ const newcomers: readonly FaultName[] = ['newRoot', 'joinStorm', 'seedsLost']
  * would else be two electorates, which is what a size cannot prevent.
  */
 function electorsAmong(roots: readonly Happening[], rng: Rng): readonly string[] | number {
-  // with more that want to be electors than were declared there is no electorate, which has to be tried as well
   if (rng() < 0.3) return Math.min(MAX_ELECTORS, roots.length)
   if (rng() < 0.15) return Math.min(MAX_ELECTORS, wholeBetween(rng, Math.floor(roots.length / 2) + 1, roots.length))
   const size = Math.min(roots.length, pick(rng, [1, 3, 3, 4, 5, 5]) ?? 3)

@@ -6,12 +6,13 @@ import { lastReleaseBuild } from '../support/last-release.ts'
 import { makePlan } from './plan.ts'
 import { runPlan } from './run-plan.ts'
 import type { CoreUnderTest } from './simulation-options.ts'
+import type { Codec } from './wire.ts'
 
 const faults = ['partition', 'isolation', 'muteArbiter', 'pausedArbiter', 'crashArbiter', 'arbiterLeaves'] as const
 
 /** Defines a test for each seed, in which some roots run the core of the last release. */
 export function describeReleasedCore(seeds: readonly number[]): void {
-  let core: CoreUnderTest
+  let core: CoreUnderTest & Codec
 
   beforeAll(async () => {
     core = await loadReleasedCore()
@@ -23,9 +24,9 @@ export function describeReleasedCore(seeds: readonly number[]): void {
   })
 }
 
-async function loadReleasedCore(): Promise<CoreUnderTest> {
+async function loadReleasedCore(): Promise<CoreUnderTest & Codec> {
   const folder = join(await lastReleaseBuild(), 'discovery/core')
-  const files = ['core.ts', 'state/state.ts', 'election/election.ts']
+  const files = ['core.ts', 'state/state.ts', 'election/election.ts', 'state/messages.ts', 'state/parse-message.ts']
   const modules = await Promise.all(files.map((file) => import(pathToFileURL(join(folder, file)).href)))
-  return Object.assign({}, ...modules) as CoreUnderTest
+  return Object.assign({}, ...modules) as CoreUnderTest & Codec
 }

@@ -24,6 +24,7 @@ function commandOf({ seed, mode, electorate, profile, given }: Plan): string {
   const options = [`--seed ${seed}`, `--mode ${mode}`]
   if (electorate !== 'elastic') options.push(`--electorate ${electorate}`)
   if (profile !== 'loopback') options.push(`--profile ${profile}`)
+  if (given.joining !== undefined) options.push(`--joining ${given.joining}`)
   if (given.nodes !== undefined) options.push(`--nodes ${given.nodes}`)
   if (given.faults !== undefined) options.push(`--fault ${given.faults.join(',')}`)
   if (given.disturbed !== undefined) options.push(`--disturbed ${given.disturbed}`)

@@ -1,14 +1,15 @@
 import { describe, expect, test } from 'vitest'
 import { type FencingToken, fencingToken } from '../../discovery/arbiter/fencing-token.ts'
-import type { Place, SimulatedActor } from './actor.ts'
+import type { SimulatedActor } from './actor.ts'
+import type { Place } from './places.ts'
 import { Simulation } from './simulation.ts'
 
 const YEAR = 365 * 24 * 3_600_000
 const SETTLING = 8_000
 let lastId = 0
 
-function placeWithClock(name: string, offset: number): Place {
-  return { name, offset, rate: 1, up: true, busyUntil: 0 }
+function placeWithClock(simulation: Simulation, name: string, offset: number): Place {
+  return Object.assign(simulation.places.get(name, simulation.now), { offset })
 }
 
 function pass(simulation: Simulation, ms: number): void {
@@ -52,7 +53,7 @@ describe('fencing tokens rise', () => {
     const simulation = new Simulation({ seed: 2, laws: [] })
     const first = simulation.startRoot('first')
     pass(simulation, 1_000)
-    const odd = simulation.startRoot('odd', { place: placeWithClock('odd', wrongBy) })
+    const odd = simulation.startRoot('odd', { place: placeWithClock(simulation, 'odd', wrongBy) })
     pass(simulation, SETTLING)
     const before = tokenOf(simulation, first)
     simulation.crash(first)
@@ -63,7 +64,7 @@ describe('fencing tokens rise', () => {
 
   test.each([-53 * YEAR, 20_000 * YEAR])('in a mesh that began with a clock wrong by %d ms', (wrongBy) => {
     const simulation = new Simulation({ seed: 3, laws: [] })
-    const odd = simulation.startRoot('odd', { place: placeWithClock('odd', wrongBy) })
+    const odd = simulation.startRoot('odd', { place: placeWithClock(simulation, 'odd', wrongBy) })
     const before = tokenOf(simulation, odd)
     const next = simulation.startRoot('next')
     pass(simulation, SETTLING)
@@ -78,7 +79,9 @@ describe('fencing tokens rise', () => {
     const [a] = quorum.map((name) => simulation.startRoot(name, { name }))
     const before = tokenOf(simulation, a!)
     for (const root of simulation.roots()) simulation.crash(root)
-    const [b] = ['b', 'c'].map((name) => simulation.startRoot(`${name}2`, { name, place: placeWithClock(name, -YEAR) }))
+    const [b] = ['b', 'c'].map((name) =>
+      simulation.startRoot(`${name}2`, { name, place: placeWithClock(simulation, name, -YEAR) }),
+    )
     expectRising(before, tokenOf(simulation, b!))
   })
 

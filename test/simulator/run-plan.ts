@@ -1,10 +1,13 @@
+import { DNS_CACHE_MS } from '../../discovery/core/election/closed-seats.ts'
 import { sameDigest } from '../../discovery/core/registry/fact.ts'
 import type { SimulatedActor } from './actor.ts'
+import { Contenders } from './contenders.ts'
 import { faults } from './faults/all.ts'
 import { Broken } from './laws/law.ts'
 import type { LawFamily } from './laws/law.ts'
-import { rootId, rootName } from './plan.ts'
+import { rootId, rootName, SMALL_MESH } from './plan.ts'
 import type { Happening, Plan } from './plan.ts'
+import { hasLostMajority, reset, restartElectors } from './recovery.ts'
 import { pick, seeded } from './rng.ts'
 import type { Rng } from './rng.ts'
 import { Simulation } from './simulation.ts'
@@ -20,6 +23,8 @@ export interface Outcome {
   /** The end of the trace, when it was asked for. */
   readonly lines: readonly string[]
   readonly elections: number
+  /** Whether the mesh needed `greenroom arbiter --reset`. */
+  readonly wasReset: boolean
   readonly actors: number
   readonly events: number
 }
@@ -36,14 +41,15 @@ export interface RunOptions extends Pick<SimulationOptions, 'older'> {
 
 /** Leases that a mesh gets to heal: longer than the slowest retry, that of a root which was declared dead. */
 const healingLeases = 20
+/** The first of those, in which machines are started again. */
+const restartLeases = 8
 /** Leases of peace in which nobody may be elected any more. */
 const peacefulLeases = 10
 /** Batches in which those who are there hear of what happens in peace, and in which, after a sync, newcomers do. */
 const soonBatches = 10
 const newsBatches = 24
-/** The most roots that are simulated in full detail. */
-export const SMALL_MESH = 32
 const seedsEach = 3
+const ORDERLY = new Set<Happening['what']>(['root', 'child', 'claim', 'sibling', 'newRoot', 'joinStorm', 'rollOut'])
 /** Simulated milliseconds between two reports of progress. */
 const progressStep = 5
 /** Breaches that are told of one law. */
@@ -51,12 +57,14 @@ const told = 6
 
 /** Runs a plan from start to peace and holds it to the laws. */
 export function runPlan(plan: Plan, { onProgress, ...options }: RunOptions = {}): Outcome {
-  const { seed, quorum, profile, skewed, mode, given } = plan
+  const { seed, quorum, profile, world, mode, given } = plan
   const simulation = new Simulation({
     seed,
     quorum,
     profile,
-    skewed,
+    ...world,
+    // A list of a plan that was shrunk must not name machines that never start.
+    listed: Math.min(world.listed ?? 3, plan.happenings.filter(({ what }) => what === 'root').length),
     warm: given.warm,
     mixed: given.mixed,
     isRelayed: (name) => given.relayed === true && name.codePointAt(name.length - 1)! % 2 === 0,
@@ -67,7 +75,9 @@ export function runPlan(plan: Plan, { onProgress, ...options }: RunOptions = {})
   const peace = timesOfPeace(simulation)
   const end = plan.disturbed + (mode === 'liveness' ? Object.values(peace).reduce((sum, ms) => sum + ms) : 0)
   const breaches: string[] = []
+  const contenders = plan.isContended ? new Contenders(simulation) : undefined
   let broken: string | undefined
+  let wasReset = false
   try {
     schedule(simulation, plan)
     wait(plan.disturbed)
@@ -85,6 +95,7 @@ export function runPlan(plan: Plan, { onProgress, ...options }: RunOptions = {})
     breaches,
     lines: trace.lines,
     elections,
+    wasReset,
     actors: simulation.running().length,
     events: clock.events,
   }
@@ -98,7 +109,8 @@ export function runPlan(plan: Plan, { onProgress, ...options }: RunOptions = {})
   }
 
   function liveOn(): void {
-    wait(peace.healing)
+    recover()
+    if (broken !== undefined) return
     inPeace()
     if (broken !== undefined) return
     const audience = simulation.running()
@@ -121,9 +133,32 @@ export function runPlan(plan: Plan, { onProgress, ...options }: RunOptions = {})
     wait(peace.calm)
     inPeace()
     const further = simulation.elections - elections
-    // An arbiter without a port hands over once, after its grace period.
-    const allowed = given.relayed === true ? 1 : 0
-    if (further > allowed) note('in peace nobody is elected again', `${further} further terms within 10 leases`)
+    if (further > 0) note('in peace nobody is elected again', `${further} further terms within 10 leases`)
+  }
+
+  /** Waits for the mesh to heal. Roots that were still stopping when the faults ended are started too. */
+  function recover(): void {
+    const { lease } = simulation.profile
+    for (let leases = 0; leases < restartLeases; leases++) {
+      restartElectors(simulation)
+      wait(lease)
+    }
+    if (world.joining === 'dns' || hasLostMajority(simulation)) awaitFounding()
+    wait(peace.healing - restartLeases * lease)
+    if (contenders?.workers.length === 0) note('in peace the singleton runs', 'nobody works')
+    contenders?.close()
+    wait(peace.releasing)
+  }
+
+  function awaitFounding(): void {
+    const { lease } = simulation.profile
+    const hasArbiter = (): boolean => simulation.roots().some((root) => simulation.isArbiter(root))
+    const until = simulation.now + 2 * DNS_CACHE_MS + healingLeases * lease
+    while (!hasArbiter() && simulation.now < until) wait(lease)
+    wasReset = !hasArbiter() && hasLostMajority(simulation) && mayNeedReset(plan)
+    if (wasReset) reset(simulation)
+    // The roll grows as the name comes to list the pods.
+    wait(world.joining === 'dns' ? simulation.dnsCacheMs : 0)
   }
 
   function inPeace(): void {
@@ -142,14 +177,20 @@ export function runPlan(plan: Plan, { onProgress, ...options }: RunOptions = {})
   }
 }
 
+/** Whether a seat can be lost for good without anybody's knowing. Pods that stop in order on a sound network never are. */
+function mayNeedReset({ happenings }: Plan): boolean {
+  return happenings.some(({ what }) => !ORDERLY.has(what))
+}
+
 /** The milliseconds of each phase that follows the faults, in their order. */
 function timesOfPeace({
   profile,
   network,
-}: Simulation): Record<'healing' | 'gossip' | 'sync' | 'noticing' | 'calm', number> {
+}: Simulation): Record<'healing' | 'releasing' | 'gossip' | 'sync' | 'noticing' | 'calm', number> {
   const { lease, batch, sync } = profile
   return {
     healing: healingLeases * lease,
+    releasing: lease,
     gossip: soonBatches * batch + 4 * network.farthest,
     sync: newsBatches * batch + 1.25 * sync,
     // an end may take longer than a lease to notice
@@ -181,7 +222,6 @@ function schedule(simulation: Simulation, plan: Plan): void {
   simulation.clock.at(plan.disturbed, () => {
     for (const end of ends) end()
     ends.clear()
-    reviveElectors(simulation)
   })
 }
 
@@ -197,20 +237,4 @@ function happen(simulation: Simulation, happening: Happening): (() => void) | un
   const parent = pick(rng, simulation.running())
   if (parent !== undefined && !parent.core.leaving) simulation.startChild(`${parent.id}.${seed.toString(36)}`, parent)
   return undefined
-}
-
-/** A declared electorate that is to have an arbiter needs its electors: those that are gone start again, with their disks. */
-function reviveElectors(simulation: Simulation): void {
-  if (simulation.quorum === undefined) return
-  const running = new Set(simulation.roots().map(({ name }) => name))
-  for (const { id, name, place } of simulation.endedRoots()) {
-    if (running.has(name) || !isElector(simulation, name)) continue
-    running.add(name)
-    simulation.startRoot(id, { place, name })
-  }
-}
-
-/** Whether a name is on the roll, or may be: of a declared size only the disks know who has agreed. */
-function isElector({ quorum, disks }: Simulation, name: string): boolean {
-  return quorum?.electors?.includes(name) ?? disks.read(name)?.roll.includes(name) ?? false
 }

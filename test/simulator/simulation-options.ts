@@ -3,9 +3,10 @@ import type { isArbiter } from '../../discovery/core/election/election.ts'
 import type { PeerHint } from '../../discovery/core/state/input.ts'
 import type { createCore } from '../../discovery/core/state/state.ts'
 import type { Profile, ProfileName } from '../../discovery/records/profile.ts'
-import type { Place } from './actor.ts'
 import type { LawFamily } from './laws/law.ts'
 import type { NetworkClass } from './network.ts'
+import type { Place, PlaceOptions } from './places.ts'
+import type { Codec } from './wire.ts'
 
 /** The functions of the core that a simulation drives: the project's own, or ones with a rule turned off. */
 export interface CoreUnderTest {
@@ -14,7 +15,7 @@ export interface CoreUnderTest {
   readonly isArbiter: typeof isArbiter
 }
 
-export interface SimulationOptions {
+export interface SimulationOptions extends PlaceOptions {
   readonly seed: number
   /** Times of the cores; `loopback` when left out. */
   readonly profile?: ProfileName | Profile
@@ -26,10 +27,12 @@ export interface SimulationOptions {
   readonly network?: NetworkClass
   /** The electors of a declared electorate, by name, or how many there are; elastic when left out. */
   readonly quorum?: readonly string[] | number | undefined
-  /** How a root hears of others: from a rendezvous that all share (the default), or from so many seeds. */
+  /** The greatest age of an answer from DNS, in milliseconds; default 0. */
+  readonly dnsCacheMs?: number | undefined
+  /** The option of that name, for every root. */
+  readonly resetAfterMs?: number | undefined
+  /** How a root without `join` hears of others: from a rendezvous that all share (the default), or from so many seeds. */
   readonly seeds?: number
-  /** Whether clocks are wrong, each in its own way. */
-  readonly skewed?: boolean
   /** Whether children are told from the start what their parents know. */
   readonly warm?: boolean | undefined
   /** How many of the last lines of the trace to keep. */
@@ -41,8 +44,8 @@ export interface SimulationOptions {
   readonly traced?: boolean
   readonly laws?: readonly LawFamily[]
   readonly core?: CoreUnderTest
-  /** The last release's core, which runs in about half of the trees, chosen by the root's name. */
-  readonly older?: CoreUnderTest
+  /** The last release's core. Every root runs it until one with its name has started with `isUpgraded`. */
+  readonly older?: CoreUnderTest & Codec
 }
 
 /** How a root starts. */
@@ -55,4 +58,5 @@ export interface RootStart {
   readonly peers?: readonly PeerHint[] | undefined
   /** The simulation's when left out. */
   readonly profile?: ProfileName | undefined
+  readonly isUpgraded?: boolean | undefined
 }

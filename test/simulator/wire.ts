@@ -7,6 +7,14 @@ import { unseal } from './actor.ts'
 /** What a frame, yamux and noise put around a message, in bytes: 4 + 12 + 18. */
 const framing = 34
 
+/** How a release writes and reads messages. */
+export interface Codec {
+  readonly encodeMessage: typeof encodeMessage
+  readonly parseMessage: typeof parseMessage
+}
+
+export const CODEC: Codec = { encodeMessage, parseMessage }
+
 const parsed = new WeakMap<Message, Message>()
 const sizes = new WeakMap<Message, number>()
 
@@ -19,6 +27,11 @@ export function overTheWire<M extends Message>(message: M): M {
   }
   // it is of the type that was sent
   return arrived as M
+}
+
+/** A message as one release writes it and another reads it. */
+export function betweenReleases<M extends Message>(message: M, writer: Codec, reader: Codec): M {
+  return reader.parseMessage(writer.encodeMessage(message), unseal) as M
 }
 
 /** Bytes that a message takes on the wire, in the project's own encoding. */

@@ -1,5 +1,7 @@
+import { ambush } from './ambush.ts'
 import { claim } from './claim-faults.ts'
 import type { Fault } from './fault.ts'
+import * as machines from './machine-faults.ts'
 import * as network from './network-faults.ts'
 import * as processes from './process-faults.ts'
 
@@ -27,8 +29,8 @@ export const faults = {
   restart: { fault: processes.restart, lasts: [0, 0] },
   replace: { fault: processes.replace, lasts: [0, 0] },
   massRestart: { fault: processes.massRestart, lasts: [0, 0] },
-  diskLost: { fault: processes.diskLost, lasts: [0, 0] },
-  fullDisk: { fault: processes.fullDisk, lasts: [500, 6_000] },
+  diskLost: { fault: machines.diskLost, lasts: [0, 0] },
+  fullDisk: { fault: machines.fullDisk, lasts: [500, 6_000] },
   pauses: { fault: processes.pauses, lasts: [100, 10_000] },
   manyPauses: { fault: processes.manyPauses, lasts: [100, 6_000] },
   longPauses: { fault: processes.pauses, lasts: [10_000, 60_000] },
@@ -43,6 +45,12 @@ export const faults = {
   seedsLost: { fault: processes.seedsLost, lasts: [0, 0] },
   edits: { fault: processes.edits, lasts: [0, 0] },
   failingLookups: { fault: processes.failingLookups, lasts: [0, 0] },
+  sibling: { fault: machines.sibling, lasts: [0, 0] },
+  reboot: { fault: machines.reboot, lasts: [0, 0] },
+  replacePods: { fault: machines.replacePods, lasts: [0, 0] },
+  rollOut: { fault: machines.rollOut, lasts: [0, 0] },
+  slowDisks: { fault: machines.slowDisks, lasts: [1_000, 15_000] },
+  ambush: { fault: ambush, lasts: [2_000, 15_000] },
   claim: { fault: claim, lasts: [20, 10_000] },
 } as const satisfies Record<string, { fault: Fault; lasts: readonly [number, number] }>
 
@@ -50,8 +58,18 @@ export type FaultName = keyof typeof faults
 
 export const faultNames = Object.keys(faults) as FaultName[]
 
+/** The faults that are aimed at the roll. */
+export const ROLL_FAULTS = ['sibling', 'reboot', 'replacePods', 'rollOut', 'slowDisks', 'ambush'] as const
+
 /** These have campaigns of their own. Adding a fault to the usual ones would change the plan of every known seed. */
-const optional: readonly FaultName[] = ['longPauses', 'manyLongPauses', 'rejectingFirewall', 'closedPort', 'resets']
+const optional: readonly FaultName[] = [
+  'longPauses',
+  'manyLongPauses',
+  'rejectingFirewall',
+  'closedPort',
+  'resets',
+  ...ROLL_FAULTS,
+]
 
 /** The faults of a plan that names none. */
 export const usualFaults = faultNames.filter((name) => !optional.includes(name))

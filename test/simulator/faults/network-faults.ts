@@ -1,6 +1,6 @@
-import type { Place } from '../actor.ts'
 import { cut } from '../network.ts'
 import type { Disturbance, Weather } from '../network.ts'
+import type { Place } from '../places.ts'
 import { between, pick, shuffled, wholeBetween } from '../rng.ts'
 import type { Rng } from '../rng.ts'
 import type { Simulation } from '../simulation.ts'
@@ -164,7 +164,7 @@ export const resets: Fault = (simulation, rng) => {
 }
 
 /** Adds a disturbance; gives what takes it away. */
-function disturb(simulation: Simulation, disturbance: Disturbance): () => void {
+export function disturb(simulation: Simulation, disturbance: Disturbance): () => void {
   simulation.network.disturb(disturbance)
   return () => {
     simulation.network.mend(disturbance)

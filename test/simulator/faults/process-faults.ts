@@ -58,30 +58,9 @@ export const replace: Fault = (simulation, rng) => {
   const name = rng() < 0.5 || hasOnlyASize(simulation) ? victim.name : undefined
   simulation.clock.after(between(rng, 5, 2_000), () => {
     if (name !== undefined && simulation.roots().some((root) => root.name === name)) return
-    simulation.startRoot(id, { place: victim.place, name })
+    if (!victim.place.isDeleted) simulation.startRoot(id, { place: victim.place, name })
   })
   return undefined
-}
-
-/**
- * An elector comes back without its disk. Only while all the others run and know their electorate: that is what the
- * promise of one vote a term is made for.
- */
-export const diskLost: Fault = (simulation, rng) => {
-  const electors = simulation.roots().filter(({ core }) => core.elector?.settled === true)
-  const size = simulation.quorum?.size ?? 0
-  const victim = pick(rng, electors)
-  if (victim === undefined || electors.length < Math.max(3, size)) return undefined
-  simulation.crash(victim)
-  simulation.disks.wipe(victim.name)
-  restartLater(simulation, victim, between(rng, 5, 3_000))
-  return undefined
-}
-
-/** A disk is full for a while: nothing can be kept. */
-export const fullDisk: Fault = (simulation, rng) => {
-  const victim = pick(rng, simulation.roots())
-  return victim === undefined ? undefined : simulation.disks.fill(victim.name)
 }
 
 /** Many at once, as after a deployment: with the same ids or with new ones. */
@@ -95,7 +74,9 @@ export const massRestart: Fault = (simulation, rng) => {
     if (same) restartLater(simulation, victim, after)
     else {
       const id = newId(rng, 'again')
-      simulation.clock.after(after, () => simulation.startRoot(id, { place: victim.place }))
+      simulation.clock.after(after, () => {
+        if (!victim.place.isDeleted) simulation.startRoot(id, { place: victim.place })
+      })
     }
   }
   return undefined
@@ -213,14 +194,14 @@ function dispensable(simulation: Simulation, rng: Rng): SimulatedActor | undefin
   return roots.length > 2 ? pick(rng, roots) : undefined
 }
 
-function restartLater(simulation: Simulation, victim: SimulatedActor, after: number): void {
+export function restartLater(simulation: Simulation, victim: SimulatedActor, after: number): void {
   simulation.clock.after(after, () => {
     if (simulation.roots().some(({ id, name }) => id === victim.id || name === victim.name)) return
-    simulation.startRoot(victim.id, { place: victim.place, name: victim.name })
+    if (!victim.place.isDeleted) simulation.startRoot(victim.id, { place: victim.place, name: victim.name })
   })
 }
 
-function newId(rng: Rng, prefix: string): string {
+export function newId(rng: Rng, prefix: string): string {
   return `${prefix}${Math.floor(rng() * 1e9).toString(36)}`
 }
 

@@ -1,45 +1,39 @@
 import { arbiterOf } from '../../../discovery/core/election/follow-leader.ts'
+import { isSameRoll, MAX_SEATS } from '../../../discovery/core/state/roll.ts'
 import { compareLeaderClaims } from '../../../discovery/core/state/token.ts'
 import type { LeaderClaim, Token } from '../../../discovery/core/state/token.ts'
+import { endpointsOf } from '../../../node/network/connections/multiaddrs.ts'
 import type { SimulatedActor } from '../actor.ts'
 import { Broken } from './law.ts'
 import type { Law, LawFamily, World } from './law.ts'
 
-/** One arbiter, as far as that was promised. */
+/** There is one arbiter, whatever happens. */
 export const electionLaws: LawFamily = (world) => [
-  oneArbiterATerm(world.electorate === 'quorum'),
+  oneArbiterATerm(),
   tokenNeverFalls(),
-  oneVoteATerm(world.electorate === 'quorum'),
+  oneVoteATerm(),
   oneRules(world),
-  oneArbiterInPeace(world),
+  oneArbiterInPeace(),
+  fullRollInPeace(),
 ]
 
 function showToken(token: Token | null | undefined): string {
   return token === null || token === undefined ? 'nobody' : `${token.term}/${token.inc}/${token.peerId}`
 }
 
-function oneArbiterATerm(quorum: boolean): Law {
-  const title = quorum
-    ? 'at most one arbiter is elected in a term'
-    : 'at most one arbiter is elected per token, and per term and committee'
-  const reigns = new Map<string, object>()
+function oneArbiterATerm(): Law {
+  const title = 'at most one arbiter is elected in a term'
+  const reigns = new Map<number, object>()
   return {
     title,
     onStep({ actor }) {
       const { leadership } = actor.core.election
       if (leadership === undefined) return
-      const { token } = leadership
+      const { token, offset } = leadership
       if (token.peerId !== actor.id) throw new Broken(title, `${actor.id} rules with the token of ${token.peerId}`)
-      give(showToken(token), leadership, actor)
-      if (quorum) give(`term ${token.term}`, leadership, actor)
+      if (reigns.getOrInsert(token.term + offset, leadership) !== leadership)
+        throw new Broken(title, `${actor.id} won term ${token.term}, which was given out before`)
     },
-  }
-
-  function give(key: string, leadership: object, { id }: SimulatedActor): void {
-    const before = reigns.get(key)
-    if (before !== undefined && before !== leadership)
-      throw new Broken(title, `${id} won ${key}, which was given out before`)
-    reigns.set(key, leadership)
   }
 }
 
@@ -60,8 +54,8 @@ function tokenNeverFalls(): Law {
   }
 }
 
-function oneVoteATerm(quorum: boolean): Law {
-  const title = 'a voter has one vote a term'
+function oneVoteATerm(): Law {
+  const title = 'a seat has one vote a term'
   const votes = new Map<string, string>()
   return {
     title,
@@ -69,28 +63,25 @@ function oneVoteATerm(quorum: boolean): Law {
       for (const effect of effects) {
         if (effect.type !== 'send') continue
         const { message, to } = effect
-        if (message.type === 'vote') vote(actor, message.term, actor.id)
-        else if (message.type === 'voted' && message.granted) vote(actor, message.term, to)
+        if (message.type === 'voted' && message.granted) vote(message.seat ?? actor.index, message.term, to)
       }
-      const { leadership } = actor.core.election
-      if (leadership !== undefined) vote(actor, leadership.token.term, actor.id)
+      // A candidate's own vote counts once it has won. A lone founding ends with its root, and so does its vote.
+      const { leadership, hasCommittee } = actor.core.election
+      if (leadership === undefined || actor.isOlder) return
+      const hasSeat = !hasCommittee && leadership.roll.isLone !== true
+      vote(hasSeat ? actor.core.seat!.id : actor.index, leadership.token.term, actor.id)
     },
   }
 
-  function vote(actor: SimulatedActor, term: number, candidate: string): void {
-    // a declared elector is its name, in all its lives; without a disk a life is all that can be bound
-    const key = `${quorum ? actor.name : actor.index} ${term}`
-    const before = votes.get(key)
-    if (before !== undefined && before !== candidate) {
-      throw new Broken(title, `${actor.id} voted for ${before} and for ${candidate} in term ${term}`)
-    }
-    votes.set(key, candidate)
+  /** @param voter a seat, or the life of a root that votes without one */
+  function vote(voter: string | number, term: number, candidate: string): void {
+    const before = votes.getOrInsert(`${voter} ${term}`, candidate)
+    if (before !== candidate) throw new Broken(title, `${voter} voted for ${before} and ${candidate} in term ${term}`)
   }
 }
 
 function oneRules(world: World): Law {
-  const quorum = world.electorate === 'quorum'
-  const title = quorum ? 'no two arbiters have a valid lease' : 'no two arbiters with a valid lease rule one committee'
+  const title = 'no two arbiters have a valid lease'
   const ruling = new Set<SimulatedActor>()
   return {
     title,
@@ -101,12 +92,8 @@ function oneRules(world: World): Law {
       }
       ruling.add(actor)
       if (!world.isArbiter(actor)) return
-      const committee = committeeOf(actor)
-      for (const other of ruling) {
-        if (other === actor || !world.isArbiter(other)) continue
-        if (!quorum && committeeOf(other) !== committee) continue
-        throw new Broken(title, `${actor.id} and ${other.id} both rule over ${committee}`)
-      }
+      for (const other of ruling)
+        if (other !== actor && world.isArbiter(other)) throw new Broken(title, `${actor.id} and ${other.id} both rule`)
     },
     onEnd(actor) {
       ruling.delete(actor)
@@ -114,17 +101,13 @@ function oneRules(world: World): Law {
   }
 }
 
-function oneArbiterInPeace(world: World): Law {
+function oneArbiterInPeace(): Law {
   return {
-    title: 'in peace there is exactly one arbiter where there can be one, and everybody knows it',
+    title: 'in peace there is exactly one arbiter, and everybody knows it',
     *settled(component) {
       const [first] = component
       if (first === undefined) return
       const ruling = component.filter(({ core }) => core.election.leadership !== undefined).map(({ id }) => id)
-      if (world.electorate === 'quorum' && !hasMajority(component)) {
-        if (ruling.length > 0) yield `${ruling.join(', ')} rules without a majority`
-        return
-      }
       const arbiter = showToken(arbiterOf(first.core))
       for (const { id, core } of component) {
         const seen = arbiterOf(core)
@@ -136,22 +119,28 @@ function oneArbiterInPeace(world: World): Law {
   }
 }
 
-/** Whether so many electors that know their electorate are among these that they could elect. */
-function hasMajority(component: readonly SimulatedActor[]): boolean {
-  const electors = component.filter(
-    ({ parent, name, core }) => parent === undefined && core.elector?.roll?.includes(name),
-  )
-  const roll = electors.find(({ core }) => core.elector?.settled === true)?.core.elector?.roll
-  const size = electors[0]?.core.quorum?.size ?? Infinity
-  if (roll === undefined) {
-    // of more than were declared some may be gone, whom others have agreed on: only people can mend that
-    const named = new Set(electors.flatMap(({ core }) => core.elector?.roll ?? []))
-    // a new electorate has to be complete once
-    return electors.length === size && named.size === size
+function fullRollInPeace(): Law {
+  return {
+    title: 'in peace the roll has as many seats as it can have, and every machine has stored it',
+    *settled(component) {
+      const arbiter = component.find(({ core }) => core.election.leadership !== undefined)
+      if (arbiter === undefined || component.some(({ isOlder }) => isOlder)) return
+      const { roll } = arbiter.core.election
+      if (roll === undefined) return yield `${arbiter.id} rules without a roll`
+      const roots = component.filter(({ parent }) => parent === undefined)
+      const size = arbiter.core.quorum?.size ?? seatsAmong(roots, roll.isNamed)
+      if (roll.seats.length !== size || roll.before !== undefined)
+        yield `${size} seats are due: ${JSON.stringify(roll)}`
+      for (const { id, core } of roots)
+        if (core.seat?.isHeld?.() === true && !isSameRoll(roll, core.seat.stored.roll)) yield `${id} lacks the roll`
+    },
   }
-  return electors.filter(({ core }) => core.elector?.settled === true).length > size / 2
 }
 
-function committeeOf({ core }: SimulatedActor): string {
-  return core.election.leadership?.committee.join(' ') ?? ''
+/** One, three or five machines with a port. */
+function seatsAmong(roots: readonly SimulatedActor[], isNamed: boolean): number {
+  const mayVote = ({ address, place }: SimulatedActor): boolean =>
+    isNamed ? place.isNamed : endpointsOf([address]).length > 0
+  const { size } = new Set(roots.filter(mayVote).map(({ place }) => place))
+  return Math.max(1, Math.min(MAX_SEATS, size - 1 + (size % 2)))
 }

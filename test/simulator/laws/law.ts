@@ -3,7 +3,7 @@ import type { Input } from '../../../discovery/core/state/input.ts'
 import type { SimulatedActor } from '../actor.ts'
 
 /** One step of one core, as it was taken. */
-interface Step {
+export interface Step {
   readonly actor: SimulatedActor
   readonly input: Input
   readonly effects: readonly Effect[]
@@ -15,7 +15,6 @@ interface Step {
 
 /** What a law may know of the simulation that it watches. */
 export interface World {
-  readonly electorate: Electorate
   /** Whether an actor takes itself for an arbiter that may act, by the rules under test. */
   isArbiter(actor: SimulatedActor): boolean
   /** Virtual time. */
@@ -27,8 +26,6 @@ export interface World {
   running(): readonly SimulatedActor[]
   get(id: string): SimulatedActor | undefined
 }
-
-export type Electorate = 'elastic' | 'quorum'
 
 /** Something that must hold. One file holds the laws of one family; `all.ts` lists the families. */
 export interface Law {

@@ -1,9 +1,10 @@
 import { holds } from '../../../discovery/core/leases/claims.ts'
 import { compareFences, type Fence } from '../../../discovery/core/state/token.ts'
 import type { ProfileName } from '../../../discovery/records/profile.ts'
-import type { Place, SimulatedActor } from '../actor.ts'
+import type { SimulatedActor } from '../actor.ts'
 import { Broken, type Law } from '../laws/law.ts'
 import { cut } from '../network.ts'
+import type { Place } from '../places.ts'
 import { between } from '../rng.ts'
 import { Simulation } from '../simulation.ts'
 import type { CoreUnderTest, RootStart } from '../simulation-options.ts'
@@ -35,7 +36,17 @@ export class Callers {
     const laws = [(): Law[] => [this.#law()]]
     const core = options.core === undefined ? {} : { core: options.core }
     const { seed, mixed } = options
-    this.simulation = new Simulation({ seed, mixed, profile, network: 'lan', skewed: true, seeds: 3, laws, ...core })
+    this.simulation = new Simulation({
+      seed,
+      mixed,
+      profile,
+      network: 'lan',
+      skew: 'hours',
+      resetAfterMs: 0,
+      seeds: 3,
+      laws,
+      ...core,
+    })
     const sideOf = (place: Place): number => this.sides.get(place) ?? 0
     this.simulation.network.disturb({ weather: (from, to) => (sideOf(from) === sideOf(to) ? undefined : cut) })
   }
