@@ -24,7 +24,7 @@ import type { Ban } from '../records/ban.ts'
 import type { Event } from '../core/state/effect.ts'
 
 /** What a root needs for elections, besides the quorum. */
-export interface ElectionOptions extends Pick<CoreOptions, 'seeds' | 'isInvited' | 'resetAfterMs'> {
+export interface ElectionOptions extends Pick<CoreOptions, 'seeds' | 'isInvited' | 'hasMet' | 'resetAfterMs'> {
   /** Absent if the root cannot vote. */
   readonly seat?: SeatFile | 'memory' | undefined
 }

@@ -19,7 +19,7 @@ import {
 import * as v from '../../node/input/shapes.ts'
 import { isRunning, ownStartTime, pidScope } from '../../node/system/platform.ts'
 import { storedSeatShape } from '../core/state/roll-shape.ts'
-import type { FoundSeat, StoredSeat } from '../core/state/seat-state.ts'
+import { type FoundSeat, isPrivate, type StoredSeat } from '../core/state/seat-state.ts'
 
 /*
  * A machine's seat is the file `seat/<turn>.<holder>/seat.json`. A root takes it by renaming the folder. Only one of
@@ -50,25 +50,20 @@ export function newSeat(): StoredSeat {
   return { id: randomBytes(8).toString('hex'), term: 0, offset: 0 }
 }
 
-/**
- * Opens the machine's seat in the first of these folders that can be written, and takes it if it is free.
- *
- * @param hasMet whether the machine remembers others. If it has no seat yet, it then founds nothing alone
- */
+/** Opens the machine's seat in the first of these folders that can be written, and takes it if it is free. */
 export async function openSeatFile(
   [folder, ...others]: readonly string[],
   peerId: string,
-  hasMet: () => Promise<boolean>,
 ): Promise<SeatFile | 'memory'> {
   if (folder === undefined) return 'memory'
   try {
-    const file = new MachineSeat(folder, peerId, hasMet)
+    const file = new MachineSeat(folder, peerId)
     file.found = await file.take('')
     return file
   } catch (error) {
     if (!isDenied(error)) throw error
     areaLog('discovery').debug(`no seat can be kept in ${folder}: ${describeError(error)}`)
-    return await openSeatFile(others, peerId, hasMet)
+    return await openSeatFile(others, peerId)
   }
 }
 
@@ -76,14 +71,12 @@ class MachineSeat implements SeatFile {
   readonly path: string
   found!: FoundSeat
   readonly #peerId: string
-  readonly #hasMet: () => Promise<boolean>
   #turn = 0
   #isFlushed = false
 
-  constructor(path: string, peerId: string, hasMet: () => Promise<boolean>) {
+  constructor(path: string, peerId: string) {
     this.path = path
     this.#peerId = peerId
-    this.#hasMet = hasMet
   }
 
   isHeld(): boolean {
@@ -103,8 +96,7 @@ class MachineSeat implements SeatFile {
     const file = join(this.#folder(this.#turn), FILE)
     const text = JSON.stringify(stored)
     // What a machine has told only itself need not outlast a power cut.
-    if (stored.roll?.isLone ?? (stored.roll === undefined && stored.boundTo?.peerId === this.#peerId))
-      return await renameOver(await writeBeside(file, text, { flush: false }), file)
+    if (isPrivate(stored, this.#peerId)) return await renameOver(await writeBeside(file, text, { flush: false }), file)
     await replacePrivateFile(file, text)
     if (!this.#isFlushed) await Promise.all([this.path, dirname(this.path)].map(syncDirectory))
     this.#isFlushed = true
@@ -133,7 +125,7 @@ class MachineSeat implements SeatFile {
 
   /** The seat appears with its file, or not at all. */
   async #create(): Promise<FoundSeat | undefined> {
-    const stored = await this.#newSeat()
+    const stored = newSeat()
     const temporary = `${this.path}.${this.#peerId}`
     const file = join(temporary, nameOf(1, this.#peerId), FILE)
     try {
@@ -151,16 +143,12 @@ class MachineSeat implements SeatFile {
 
   /** A seat that has lost its votes must not vote again, so the machine gets another. */
   async #replace(): Promise<StoredSeat> {
-    const stored = await this.#newSeat()
+    const stored = newSeat()
     await this.write(stored)
     areaLog('discovery').warn(
       `the votes in ${this.path} were damaged, so this machine counts as a new one in elections`,
     )
     return stored
-  }
-
-  async #newSeat(): Promise<StoredSeat> {
-    return { ...newSeat(), isUpgraded: await this.#hasMet() }
   }
 
   #folder(turn: number): string {

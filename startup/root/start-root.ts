@@ -42,6 +42,7 @@ export async function startRoot(
     const identity = await openIdentity(config.keepsIdentity ? files?.keyFor(config.actor.name) : undefined)
     const seat = await openSeat(config, files, identity.peerId)
     if (typeof seat === 'object') rollback.add(() => seat.close())
+    const hasMet = files !== undefined && (await readHasMet(files.hasMet))
     const hasJoin = typeof config.join !== 'string' && config.join.length > 0
     const features: SeedSettings = { ...config.features, seeds }
     const options: RuntimeOptions = {
@@ -52,7 +53,7 @@ export async function startRoot(
       network: { ...config.network, joinEndpoint: files && joinRequestHandler(files.ledger, files.invitations) },
       treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
       depth: 0,
-      ...(await seedsToAwait(config, seeds, files)),
+      ...(await seedsToAwait(config, seeds, files, hasMet)),
       ownsProcess,
       startScope,
       files,
@@ -60,6 +61,7 @@ export async function startRoot(
         seat,
         seeds: hasJoin ? seedsAtStart(seeds) : undefined,
         isInvited: files?.isInvited,
+        hasMet,
         resetAfterMs: config.resetAfterMs,
       },
     }
@@ -79,7 +81,7 @@ async function openSeat(
 ): Promise<ElectionOptions['seat']> {
   if (typeof seat === 'object') return await openVoteFile(seat, peerId)
   if (seat !== 'machine') return seat
-  return await openSeatFile(files!.seat, peerId, async () => await readHasMet(files!.hasMet))
+  return await openSeatFile(files!.seat, peerId)
 }
 
 async function awaitLocks(
@@ -101,6 +103,7 @@ async function seedsToAwait(
   { network, features }: RootConfig,
   { hints, places }: MeshSeeds,
   files: MeshFiles | undefined,
+  hasMet: boolean,
 ): Promise<Pick<RuntimeOptions, 'join' | 'remembered' | 'searches' | 'waitsBriefly' | 'mayHaveRival'>> {
   const remembered = files === undefined ? [] : await readKeptSeeds(files.addresses, files.ledger)
   const expectsOthers = hints.length + places.length > 0 || (network.listen !== undefined && remembered.length > 0)
@@ -108,7 +111,7 @@ async function seedsToAwait(
   const searches = places.length + (features.mdns === true ? 1 : 0)
   // No rule can tell from a lone root's dials whether its mesh runs elsewhere, unless it has no tie to another machine.
   const hasTies = Boolean(network.relays) || hints.length + searches + remembered.length > 0
-  const mayHaveRival = files !== undefined && !takeNewSecret(files) && (hasTies || (await readHasMet(files.hasMet)))
+  const mayHaveRival = files !== undefined && !takeNewSecret(files) && (hasTies || hasMet)
   return { join: hints, remembered, searches, waitsBriefly: !expectsOthers, mayHaveRival }
 }
 

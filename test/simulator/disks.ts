@@ -120,8 +120,7 @@ export class Disks {
   }
 
   #create(owner: SeatOwner, holder: Holder, inherited: Partial<StoredSeat> | undefined): FoundSeat {
-    const isUpgraded = typeof owner !== 'string' && owner.hasMet
-    const stored = { id: `seat${++this.#seats}`, term: 0, offset: 0, isUpgraded, ...inherited }
+    const stored = { id: `seat${++this.#seats}`, term: 0, offset: 0, ...inherited }
     this.#files.set(owner, { stored, flushed: undefined, turn: 1, holder, process: 'runs' })
     return { stored, turn: 1 }
   }

@@ -445,6 +445,7 @@ export class Simulation implements World {
       seat: isOlder ? undefined : this.#openSeat(id, name, place),
       seeds: join.length === 0 || isPlain ? undefined : seedsAtStart({ hints: [], places: join }),
       isInvited: place.isInvited,
+      hasMet: place.hasMet,
       resetAfterMs: this.#options.resetAfterMs,
     })
     return this.#begin({ id, name, place, address, core, isOlder })

@@ -7,7 +7,7 @@ import { profileNamed } from '../state/peer-profiles.ts'
 import { promised, promiseTo } from '../state/promises.ts'
 import { isQuorum, seatsOf } from '../state/roll.ts'
 import { setTimer, clearTimer, emit, ownRecord, send, type Step } from '../state/state.ts'
-import { chooseTermOffset, takeClock } from '../state/term-offset.ts'
+import { takeClock } from '../state/term-offset.ts'
 import { isComplete, mayFound, planFounding } from './founding.ts'
 import { beginLeadership } from './leadership.ts'
 import { holdsSeat, isVoteStored } from './seat.ts'
@@ -117,7 +117,7 @@ function isRoundFresh({ state, now }: Step, { sentAt }: Candidacy): boolean {
 /** Whether a founding has all that it needs. The seeds may have changed since it began. */
 function isEverybody(step: Step, { granted, isVouchedFor }: Candidacy, own: string): boolean {
   const founding = planFounding(step, own)
-  const isEntitled = isVouchedFor || mayFound(step.state, own, founding)
+  const isEntitled = isVouchedFor || mayFound(step.state, own)
   return isEntitled && isComplete(founding) && founding.founders.every((id) => granted.has(id))
 }
 
@@ -136,8 +136,8 @@ function becomeCandidate(step: Step, candidacy: Candidacy): void {
   if (term <= (election.voted?.term ?? 0) || isBound(step)) return giveUp(step, candidacy)
   state.counters.elections++
   emit(step, { type: 'stands', term })
-  if (kind === 'founding') takeClock(election, now)
-  else chooseTermOffset(election, now)
+  // The files of a mesh that has stopped may be older than its last tokens.
+  if (kind === 'founding' || election.claim === undefined) takeClock(election, now)
   candidacy.offset = election.offset
   candidacy.phase = 'standing'
   election.term = Math.max(election.term, term)

@@ -38,8 +38,8 @@ export function reviewElection(step: Step): boolean {
   election.vacantSince = arbiterOf(state) === null ? (election.vacantSince ?? now) : undefined
   if (election.vacantSince === undefined) election.isResetDue = false
   if (seat !== undefined) {
-    reviewSeat(step, seat)
     reviewReset(step, seat)
+    reviewSeat(step, seat)
     reportNamesake(step)
   }
   dropOutdatedCandidacy(step)

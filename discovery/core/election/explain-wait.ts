@@ -1,8 +1,8 @@
 import { seesQuorum } from '../state/electorate.ts'
 import { holderOf } from '../state/machines.ts'
-import { type Roll, seatsOf } from '../state/roll.ts'
+import { type Roll, type Seat, seatsOf } from '../state/roll.ts'
 import type { CoreState, Moment } from '../state/state.ts'
-import { isComplete, mayFound, planFounding } from './founding.ts'
+import { type Founding, isComplete, mayFound, planFounding } from './founding.ts'
 
 const RESET = 'run: greenroom arbiter --reset'
 const CHECK_ROUTES = 'they must reach each other, and be able to write their state folders. Run: greenroom doctor'
@@ -14,40 +14,40 @@ export function explainWait(moment: Moment): string {
   const { state } = moment
   const { roll, hasCommittee } = state.election
   if (hasCommittee || seesQuorum(state)) return `the electors have not agreed yet: ${CHECK_ROUTES}`
-  return roll === undefined ? explainFounding(moment) : explainMissing(state, roll)
+  const founding = planFounding(moment, state.seat?.id ?? '')
+  const isMissingSeats = roll !== undefined && founding.missingSeats.length > 0
+  return isMissingSeats ? explainMissing(state, roll, founding.missingSeats) : explainFounding(state, founding)
 }
 
-function explainMissing(state: CoreState, roll: Roll): string {
+function explainMissing(state: CoreState, roll: Roll, missing: readonly Seat[]): string {
   const seats = seatsOf(roll)
-  const missing = seats.filter(({ id }) => holderOf(state, id) === undefined)
   const names = missing.map(
     ({ name, at: [address] }) => `'${name}'${address === undefined ? '' : ` at ${show(address)}`}`,
   )
-  const present = seats.length - missing.length
+  const present = seats.filter(({ id }) => holderOf(state, id) !== undefined).length
   const count = `${present} of ${seats.length} ${seats.length === 1 ? 'elector' : 'electors'} ${present === 1 ? 'answers' : 'answer'}`
   const [are, them, they] = missing.length === 1 ? ['is', 'it', 'it is'] : ['are', 'them', 'they are']
   const lastResort = state.quorum === undefined ? RESET : 'restart all roots with another arbiter.quorum'
   return `${count}; ${list(names)} ${are} missing. Start ${them}. If ${they} gone for good, ${lastResort}`
 }
 
-function explainFounding(moment: Moment): string {
-  const { state } = moment
+function explainFounding(state: CoreState, founding: Founding): string {
   const { quorum, election, seat } = state
-  const founding = planFounding(moment, seat?.id ?? '')
+  const cause = election.roll === undefined ? 'no electors are known' : 'most electors are gone'
   const { silentSeeds, lacking } = founding
   if (quorum?.electors !== undefined && silentSeeds.length > 0)
     return `all declared electors must meet once, and ${list(silentSeeds.map((name) => `'${name}'`))} did not come yet: start them`
   if (lacking > 0) return `${quorum?.size} declared electors must meet once: start ${lacking} more`
-  if (isComplete(founding) && mayFound(state, seat?.id ?? '', founding))
+  if (isComplete(founding) && mayFound(state, seat?.id ?? ''))
     return `the founders have not agreed yet: ${CHECK_ROUTES}`
   const lastResort = quorum === undefined ? `If no other elector runs, ${RESET}` : 'Or give arbiter.quorum their names'
   if (silentSeeds.length > 0) {
     const cure = "Start one there. A root behind a forwarded port must name that address in 'announce'"
-    return `no electors are known, and no root of its own answers at ${list(silentSeeds.map(show))} from 'join'. ${cure}. ${lastResort}`
+    return `${cause}, and no root of its own answers at ${list(silentSeeds.map(show))} from 'join'. ${cure}. ${lastResort}`
   }
   const why =
     election.seeds === undefined ? 'this machine belongs to a mesh with others' : "'join' does not name this machine"
-  return `no electors are known, and ${why}. Start or reconnect one of the other machines. ${lastResort}`
+  return `${cause}, and ${why}. Start or reconnect one of the other machines. ${lastResort}`
 }
 
 /** A TCP address as users write it. */

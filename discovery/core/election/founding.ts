@@ -49,10 +49,12 @@ export function isComplete({ silentSeeds, missingSeats, lacking }: Founding): bo
 }
 
 /** Whether this root may lead a founding without a voter's word. */
-export function mayFound(state: CoreState, own: string, { founders }: Founding): boolean {
+export function mayFound(state: CoreState, own: string): boolean {
   const { election, quorum, seat } = state
   if (quorum?.electors !== undefined) return true
-  if (election.isInvited || (seat?.stored.isUpgraded === true && founders.length === 1)) return false
+  // The machines that it has met may have a roll, or run the last release.
+  const hasStrayed = election.hasMet && seat?.stored.roll === undefined && election.machines.size === 1
+  if (election.isInvited || hasStrayed) return false
   if (election.seeds !== undefined) return namedMachines(state).includes(own)
   return election.roll?.isNamed !== true && rootsOf(state, own).every((root) => root.seat?.join === 'none')
 }
@@ -60,7 +62,7 @@ export function mayFound(state: CoreState, own: string, { founders }: Founding):
 /** The head starts that this root gives to other founders; undefined if it does not try. */
 export function rankOfFounder(state: CoreState, own: string, founding: Founding): number | undefined {
   const { seeds, isInvited } = state.election
-  const isEntitled = mayFound(state, own, founding)
+  const isEntitled = mayFound(state, own)
   // Another root's seeds may name this one.
   if (!isEntitled && (isInvited || seeds === undefined || !isReachable(state, own))) return undefined
   const rivals = isEntitled && seeds !== undefined ? [own, ...namedMachines(state)] : founding.founders

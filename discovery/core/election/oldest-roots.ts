@@ -19,13 +19,12 @@ import { stepDown } from './step-down.ts'
  * Declared electors need no committee: their vote files give them a first roll, whose seats are their names.
  */
 
-/** Decides whether the oldest roots elect. A machine that has met others under the last release never elects alone. */
+/** Decides whether the oldest roots elect. */
 export function reviewMode(state: CoreState): void {
-  const { election, quorum, seat } = state
+  const { election, quorum } = state
   if (quorum !== undefined) return
-  const hasMetAnother = seat?.stored.isUpgraded === true && election.machines.size > 1
   if (election.roll?.isLone === true && election.olderRoots.size > 0) election.roll = undefined
-  election.hasCommittee ||= election.olderRoots.size > 0 || hasMetAnother
+  election.hasCommittee ||= election.olderRoots.size > 0
   if (election.roll !== undefined) election.hasCommittee = false
 }
 

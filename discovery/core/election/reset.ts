@@ -11,9 +11,10 @@ import { publishRoll } from './learn-roll.ts'
 export function reviewReset(step: Step, seat: SeatState): void {
   const { state, now } = step
   const { election } = state
-  const due = election.isResetDue ? now : dueByOption(step, seat)
-  if (seat.turn === 0 || due === Infinity) return
-  if (now < due) return setTimerBy(step, 'seat', due)
+  const due = dueByOption(step, seat)
+  if (now < due) setTimerBy(step, 'seat', due)
+  else election.isResetDue = true
+  if (!election.isResetDue || seat.turn === 0) return
   takeClock(election, now)
   // With a gap in the terms, no table of claims counts as complete.
   election.term++
@@ -23,11 +24,15 @@ export function reviewReset(step: Step, seat: SeatState): void {
   publishRoll(step)
 }
 
-/** The machines of one side take turns, those with a port first, so that only one of them resets. */
-function dueByOption({ state }: Step, { id }: SeatState): number {
+/** The machines of one side take turns, those with a port first, so that only one resets. So do the roots of a machine. */
+function dueByOption({ state }: Step, { id, turn }: SeatState): number {
   const { resetAfterMs, election, profile } = state
   if (resetAfterMs === undefined || election.vacantSince === undefined || election.hasCommittee) return Infinity
   if (seesQuorum(state)) return Infinity
   const turns = [...machinesWhere(state, (one) => isReachable(state, one)), ...machinesWhere(state, () => true)]
-  return election.vacantSince + Math.max(resetAfterMs, profile.lease) + turns.indexOf(id) * profile.lease
+  return (
+    election.vacantSince +
+    Math.max(resetAfterMs, profile.lease) +
+    (turns.indexOf(id) + (turn > 0 ? 0 : 0.5)) * profile.lease
+  )
 }

@@ -4,7 +4,7 @@ import { heirsOf } from '../state/electorate.ts'
 import { hasPort, holderOf, namedMachines } from '../state/machines.ts'
 import { profileNamed } from '../state/peer-profiles.ts'
 import { isNewer, type Roll } from '../state/roll.ts'
-import type { FoundSeat, SeatState } from '../state/seat-state.ts'
+import { type FoundSeat, isOwnLoneRoll, isPrivate, type SeatState } from '../state/seat-state.ts'
 import { type CoreState, ownRecord, setTimerBy, type Step } from '../state/state.ts'
 import { raiseTermOffset } from '../state/term-offset.ts'
 import { mergeRoll } from './learn-roll.ts'
@@ -41,7 +41,7 @@ export function onSeatFound(step: Step, found: FoundSeat | undefined): void {
   Object.assign(seat, { stored, turn, holder })
   raiseTermOffset(election, stored.offset)
   election.term = Math.max(election.term, stored.term)
-  if (stored.roll?.isLone !== true) mergeRoll(step, undefined, stored)
+  if (!isOwnLoneRoll(stored)) mergeRoll(step, undefined, stored)
   if (turn === 0) seat.retryAt = now + state.profile.rankDelay
   else inheritVotes(step, seat, found)
 }
@@ -120,8 +120,7 @@ export function saveSeat(step: Step): void {
   if (isVoteStored(state) && !isNewer(roll, storedRoll(state))) return
   if (now < seat.retryAt) return setTimerBy(step, 'seat', seat.retryAt)
   const boundTo = (seat.boundTo && { ...seat.boundTo, profile: state.profile.name }) ?? seat.stored.boundTo
-  const isUpgraded = roll === undefined ? seat.stored.isUpgraded : undefined
-  seat.writing = { id: seat.id, term, offset, boundTo, roll, isUpgraded }
+  seat.writing = { id: seat.id, term, offset, boundTo, roll }
   step.effects.push({ type: 'persist', stored: seat.writing })
 }
 
@@ -133,8 +132,7 @@ export function onSeatSaved(step: Step, isSaved: boolean): void {
   seat.writing = undefined
   step.review = true
   if (!holdsSeat(step)) return
-  const isAlone = writing.roll?.isLone ?? writing.roll === undefined
-  if (isSaved || (isAlone && writing.boundTo?.peerId === ownRecord(step.state).peerId)) seat.stored = writing
+  if (isSaved || isPrivate(writing, ownRecord(step.state).peerId)) seat.stored = writing
   else onSeatFailed(step, seat)
 }
 

@@ -64,7 +64,7 @@ function chanceToFound(step: Step, own: string): Chance | undefined {
   const isAlone = founding.founders.length === 1
   const isLone = isAlone && quorum === undefined && (election.roll === undefined || election.roll.isLone === true)
   const roll = { ...newRoll(state, founding.founders), ...(isAlone ? { isLone } : { isFounding: true }) }
-  return { kind: 'founding', roll, rank, isCertain: isAlone && isComplete(founding) && mayFound(state, own, founding) }
+  return { kind: 'founding', roll, rank, isCertain: isAlone && isComplete(founding) && mayFound(state, own) }
 }
 
 /** Names the declared electors that a first start waits for. That is normal for a while. */

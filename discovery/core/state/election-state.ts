@@ -116,8 +116,9 @@ export class Election {
   readonly closedAt = new Map<string, number>()
   /** Undefined without the option `join`. */
   seeds: Seeds | undefined
-  /** Whether this machine has joined by an invitation. */
+  /** Whether this machine has joined by an invitation, and whether it had met another before this root started. */
   isInvited = false
+  hasMet = false
   /** The seats that this root has asked to found with it. */
   founders: readonly string[] = []
   /** Since when no arbiter has been known. */

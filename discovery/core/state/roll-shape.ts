@@ -45,5 +45,4 @@ export const storedSeatShape: v.Shape<StoredSeat> = v.object({
   offset: v.integer(0, MAX_TERM_OFFSET),
   boundTo: maybe(v.object({ peerId: v.string, inc: v.count, profile })),
   roll: maybe(rollShape),
-  isUpgraded: maybe(v.boolean),
 })

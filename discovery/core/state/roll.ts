@@ -26,7 +26,7 @@ export interface Roll extends RollVersion {
   readonly before?: readonly Seat[] | undefined
   /** The roll of a founding, which needs all of its seats until they have stored it. */
   readonly isFounding?: boolean | undefined
-  /** Founded by one machine that has met no other yet. It yields to any other roll, and does not outlast a restart. */
+  /** Founded by one machine that has met no other yet. It yields to any other roll, and its founder drops it at a restart. */
   readonly isLone?: boolean | undefined
   /** Whether only machines that the seeds name get seats. New pods, which know only the seeds, then miss no elector. */
   readonly isNamed: boolean

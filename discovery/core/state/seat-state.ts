@@ -19,8 +19,15 @@ export interface StoredSeat {
   /** The root that got the seat's last promise, and the profile of that promise. */
   readonly boundTo?: (Incarnation & { readonly profile: ProfileName }) | undefined
   readonly roll?: Roll | undefined
-  /** Whether the machine met others under the last release, and has had no roll since. */
-  readonly isUpgraded?: boolean | undefined
+}
+
+export function isOwnLoneRoll({ id, roll }: StoredSeat): boolean {
+  return roll?.isLone === true && roll.seats[0]?.id === id
+}
+
+/** Whether a root has made a promise only to itself, in a mesh of one machine. No other relies on that file. */
+export function isPrivate(stored: StoredSeat, peerId: string): boolean {
+  return stored.boundTo?.peerId === peerId && (stored.roll === undefined || isOwnLoneRoll(stored))
 }
 
 /** The outcome of an attempt to take the seat. */

@@ -27,6 +27,8 @@ export interface CoreOptions {
   readonly seeds?: Seeds | undefined
   /** Whether this machine has joined by an invitation, and so founds nothing. */
   readonly isInvited?: boolean | undefined
+  /** Whether this machine remembers another. Without a roll, it then founds nothing alone. */
+  readonly hasMet?: boolean | undefined
   /** The milliseconds without an arbiter after which this root resets the roll; default never. */
   readonly resetAfterMs?: number | undefined
   /** Lower bounds than `coreLimits`, for tests. */
@@ -196,7 +198,17 @@ export class CoreState {
   arbiter: Token | null = null
   readonly counters = newCounters()
 
-  constructor({ profile, limits, quorum, seat, seeds, isInvited = false, resetAfterMs, members }: CoreOptions) {
+  constructor({
+    profile,
+    limits,
+    quorum,
+    seat,
+    seeds,
+    isInvited = false,
+    hasMet = false,
+    resetAfterMs,
+    members,
+  }: CoreOptions) {
     this.profile = profile
     this.limits = { ...coreLimits, ...limits }
     this.quorum = quorum
@@ -204,6 +216,7 @@ export class CoreState {
     this.resetAfterMs = resetAfterMs
     this.election.seeds = seeds
     this.election.isInvited = isInvited
+    this.election.hasMet = hasMet
     this.registry = new Registry(profile, this.limits, members)
   }
 }

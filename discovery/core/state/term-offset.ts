@@ -3,8 +3,8 @@ import type { Message } from './messages.ts'
 
 /*
  * Terms start at 1 again when all machines have lost their files. So that fencing tokens do not, their terms add an
- * offset: the wall clock in milliseconds at the last founding. An election takes longer than a millisecond, so a later mesh
- * starts above all terms of an earlier one. A mesh whose stored votes have terms and no offset keeps offset 0. A later
+ * offset: the wall clock in milliseconds at the last founding, or start of all roots. An election takes longer than a millisecond, so a later mesh
+ * starts above all terms of an earlier one. A later
  * clock counts only if its machine has seen a higher offset.
  *
  * The offset travels beside the term, because voters accept only small jumps of terms. Every actor keeps the
@@ -21,11 +21,6 @@ const MAX_EARLIER_TERMS = 100_000
 /** The wall clock, unless that was set back since an earlier mesh with this offset began. */
 export function clockAfter(keptOffset: number, wallClock: number): number {
   return wallClock > keptOffset ? wallClock : keptOffset + MAX_EARLIER_TERMS
-}
-
-/** Takes the offset from the clock, if this root knows of no earlier election. */
-export function chooseTermOffset(election: Election, now: number): void {
-  if (election.term === 0 && election.offset === 0) takeClock(election, now)
 }
 
 /** Lifts a mesh above one that this machine has seen since, as while it was cut off. The arbiter is then elected again. */

@@ -60,7 +60,7 @@ describe('a root that starts alone', () => {
     ])
   })
 
-  test('founds nothing if its machine met another before it had a seat', async () => {
+  test('founds nothing if its machine has met another, and knows no roll', async () => {
     const files = await openMesh('upgraded')
     await keepHasMet(files.hasMet, true)
     await files.rendezvous.close()
