@@ -1,6 +1,7 @@
-// Alone: each seed runs up to six hosts, and measures handovers. A seed takes about two minutes.
+// Alone: each seed runs up to ten programs, and measures handovers. A seed takes about four minutes.
 import { fixedSeeds } from '../../support/seeds.ts'
-import { testSeeds } from './support/holders/test-seeds.ts'
+import { testOnlyPod, testSeeds } from './support/holders/test-seeds.ts'
 
-// Three consecutive seeds have all modes.
-testSeeds(fixedSeeds(3, 9))
+// The first three have no option, in each layout. The others have `replicas` and declared electors.
+testSeeds(fixedSeeds(5, 15))
+testOnlyPod()

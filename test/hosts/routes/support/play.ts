@@ -12,7 +12,7 @@ import { World } from './world.ts'
 
 /** The time limit of a scenario, on an idle machine. */
 export const SCENARIO_MS = 400_000
-/** After routes have returned, the holder on one side may keep its name for this long. */
+/** After routes have returned, a verdict from the time without them may still come for this long. */
 const MERGE_MS = profiles.lan.claimLease + profiles.lan.lease
 /** The time in which each name must get a holder, on an idle machine. */
 const GRANT_MS = 30_000
@@ -98,8 +98,7 @@ class Game {
   }
 
   #brokenTenures(): string[] {
-    const reports = this.#reports<Held>('held')
-    return this.#connected.flatMap((span) => brokenTenures(tenuresOf(reports.filter(({ at }) => contains(span, at)))))
+    return brokenTenures(tenuresOf(this.#reports<Held>('held')))
   }
 
   #wrongDeaths(from: number, steps: readonly Step[]): string[] {

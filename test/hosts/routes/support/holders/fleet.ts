@@ -8,7 +8,7 @@ import { monotonic } from '../../../support/monotonic.ts'
 import type { NameServer } from '../../../support/name-server.ts'
 import type { Host } from '../../../support/network.ts'
 import type { Plan } from '../../fixtures/caller.ts'
-import type { Scenario, Site } from './draw.ts'
+import type { Scenario, Signal, Site } from './draw.ts'
 
 const MESH = 'holders'
 const PEERS = 'peers.test'
@@ -24,13 +24,22 @@ export interface Caller {
   /** The site's name, and a number that no other program has. */
   readonly label: string
   readonly site: Site
+  readonly host: Host
   readonly program: Program
   readonly startedAt: number
   /** When it exited after a signal. */
   endedAt?: number
 }
 
-/** The programs of a scenario. All but a hub join through one DNS name, which leads to the sites with a port. */
+/** The host of the jobs, one for each site, and a spare one for each pod. */
+export function hostsFor({ layout, sites }: Scenario): number {
+  return 1 + sites.length * (layout === 'pods' ? 2 : 1)
+}
+
+/** What the DNS name says. A stale name leads to a host on which nothing listens, and a late one keeps its answer. */
+type NameState = 'right' | 'empty' | 'stale' | 'late'
+
+/** The programs of a scenario. They join through one DNS name, which leads to those with a port. A lone hub joins nobody. */
 export class Fleet {
   /** Every program that was started, also those that have ended. */
   readonly callers: Caller[] = []
@@ -38,18 +47,25 @@ export class Fleet {
   readonly #machines: Machines
   readonly #names: NameServer
   readonly #secret = randomBytes(32)
+  /** Where the next program of each site starts. */
+  readonly #hosts: Map<Site, Host>
+  /** Programs that still run, but that the name no longer lists. */
+  readonly #unlisted = new Set<Caller>()
+  #name: NameState = 'right'
   #started = 0
 
-  /** @param machines that of the jobs, and then one for each site */
+  /** @param machines at least {@link hostsFor} the scenario */
   constructor(scenario: Scenario, machines: Machines, names: NameServer) {
     this.#scenario = scenario
     this.#machines = machines
     this.#names = names
+    this.#hosts = new Map([JOBS, ...scenario.sites].map((site, index) => [site, machines.hosts[index]!]))
     for (const host of machines.hosts) machines.network.askForNames(host, this.#hostOf(JOBS))
+    if (scenario.layout === 'relayed') this.#forceRelay()
   }
 
   isHub(site: Site): boolean {
-    return site.hasPort && this.#scenario.sites.some(({ hasPort }) => !hasPort)
+    return this.#scenario.layout !== 'pods' && site === this.#scenario.sites[0]
   }
 
   /** The newest program of a site. */
@@ -57,26 +73,40 @@ export class Fleet {
     return this.callers.findLast((caller) => caller.site === site)!
   }
 
-  /** A stale name leads to a host on which nothing listens. */
-  async publish(name: 'right' | 'empty' | 'stale'): Promise<void> {
-    const sites = { right: this.#scenario.sites.filter(({ hasPort }) => hasPort), empty: [], stale: [JOBS] }[name]
+  async publish(name: NameState = this.#name): Promise<void> {
+    this.#name = name
+    if (name === 'late') return
+    const hosts = { right: this.#hostsWithPort(), empty: [], stale: [this.#hostOf(JOBS)] }[name]
     await this.#names.lead(
       PEERS,
-      sites.map((site) => this.#hostOf(site).address),
+      hosts.map(({ address }) => address),
     )
   }
 
-  /** Blocks TCP between some sites and the other services, until disposal. */
+  /** Blocks TCP between the present hosts of some sites and all other hosts, until disposal. */
   separate(side: readonly Site[], verdict: Verdict): Disposable {
-    const others = this.#scenario.sites.filter((site) => !side.includes(site)).map((site) => this.#hostOf(site))
-    const rules = side.map((site) => block(this.#machines.network.router, this.#hostOf(site), others, verdict))
+    const hosts = side.map((site) => this.#hostOf(site))
+    const others = this.#machines.hosts.filter((host) => !hosts.includes(host))
+    const rules = hosts.map((host) => block(this.#machines.network.router, host, others, verdict))
     return { [Symbol.dispose]: () => rules.forEach((rule) => rule[Symbol.dispose]()) }
   }
 
-  /** A hub, an elector and the jobs keep their files. Any other program has new ones, as a pod has. */
+  /** Starts a successor on a spare host, beside the program that runs. */
+  async surge(old: Caller, { isListed = true } = {}): Promise<void> {
+    const used = [...this.#hosts.values(), ...this.#running().map(({ host }) => host)]
+    this.#hosts.set(
+      old.site,
+      this.#machines.hosts.find((host) => !used.includes(host))!,
+    )
+    if (!isListed) this.#unlisted.add(old)
+    await this.publish()
+    await this.start(old.site)
+  }
+
+  /** Declared electors and the jobs keep their files, as every host does. A pod has new ones. */
   async start(site: Site): Promise<Caller> {
     const label = `${site.name}.${++this.#started}`
-    const keepsFiles = site === JOBS || this.isHub(site) || this.#scenario.mode === 'electors'
+    const keepsFiles = !this.#isPod(site) || this.#scenario.mode === 'electors'
     const files = join(this.#machines.directory, keepsFiles ? site.name : label)
     shareSecret(MESH, [files], this.#secret)
     const host = this.#hostOf(site)
@@ -89,34 +119,55 @@ export class Fleet {
     const args = [JSON.stringify(this.#planOf(site, label))]
     const program = await startProgram(CALLER, { args, env, command: host.command })
     await program.waitForLine(/^ready$/, START_MS)
-    const caller = { label, site, program, startedAt: monotonic() }
+    const caller = { label, site, host, program, startedAt: monotonic() }
     this.callers.push(caller)
     return caller
   }
 
-  /** The next program of the site gets another address, unless it is the hub. */
-  async end(site: Site, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-    const caller = this.callerOn(site)
+  /** The next pod on that host gets another address. */
+  async end(caller: Caller, signal: Signal): Promise<void> {
     caller.program.kill(signal)
     await caller.program.waitForExit(START_MS)
     caller.endedAt = monotonic()
-    if (!this.isHub(site)) this.#machines.network.readdress(this.#hostOf(site))
-    await this.publish('right')
+    if (this.#isPod(caller.site)) this.#machines.network.readdress(caller.host)
+    await this.publish()
+  }
+
+  /** The rules stay until the network ends. */
+  #forceRelay(): void {
+    const { sites } = this.#scenario
+    const closed = sites.filter((site) => site.hasPort && !this.isHub(site)).map((site) => this.#hostOf(site))
+    for (const site of sites.filter(({ hasPort }) => !hasPort))
+      block(this.#machines.network.router, this.#hostOf(site), closed, 'drop')
+  }
+
+  #isPod(site: Site): boolean {
+    return site !== JOBS && !this.isHub(site) && this.#scenario.layout !== 'relayed'
+  }
+
+  #running(): Caller[] {
+    return this.callers.filter(({ endedAt }) => endedAt === undefined)
+  }
+
+  #hostsWithPort(): Host[] {
+    const next = this.#scenario.sites.filter(({ hasPort }) => hasPort).map((site) => this.#hostOf(site))
+    const listed = this.#running().filter((caller) => caller.site.hasPort && !this.#unlisted.has(caller))
+    return [...new Set([...next, ...listed.map(({ host }) => host)])]
   }
 
   #hostOf(site: Site): Host {
-    return this.#machines.hosts[this.#scenario.sites.indexOf(site) + 1]!
+    return this.#hosts.get(site)!
   }
 
   #planOf(site: Site, label: string): Plan {
-    const { mode, sites } = this.#scenario
+    const { mode, layout, sites } = this.#scenario
     const { name, hasPort, isEmbedded, cleanUpMs } = site
     const options: Plan['options'] = {
       mesh: MESH,
-      name,
+      name: mode === 'electors' ? name : label,
       profile: 'lan',
       ...(hasPort && { listen: [`0.0.0.0:${PORT}`] }),
-      ...(!this.isHub(site) && { join: [`${PEERS}:${PORT}`] }),
+      ...(!(layout === 'hub' && hasPort) && { join: [`${PEERS}:${PORT}`] }),
       ...(mode === 'electors' && { arbiter: { quorum: sites.map((elector) => elector.name) } }),
     }
     const replicas = mode === 'replicas' ? sites.length : undefined

@@ -1,6 +1,5 @@
 // Judges what a witness outside the mesh has recorded. All of it is pure.
 import type { Tenure } from '../../../support/tenures.ts'
-import type { Mode } from './draw.ts'
 
 /** The name of the services' singleton. */
 export const SINGLETON = 'sweep'
@@ -11,71 +10,45 @@ export const CLAIM = 'import'
 export interface Period {
   readonly title: string
   readonly from: number
-  /** Whether the step has kept running programs apart. */
-  isDivided: boolean
-}
-
-export interface LogLine {
-  readonly program: string
-  readonly text: string
-  readonly at: number
-}
-
-export interface Evidence {
-  readonly mode: Mode
-  /** Earliest first, as are the tenures. */
-  readonly periods: readonly Period[]
-  /** One for each run of the work. A holder is a program's label, `#` and the number of the run. */
-  readonly tenures: readonly Tenure[]
-  readonly log: readonly LogLine[]
 }
 
 /**
- * Describes each broken law, after the title of its period.
+ * Describes each broken law, after the title of its period. A name has one holder at a time, and its tokens rise.
  *
- * - Electors guard both names, and `replicas` the singleton. A guarded name has one holder at a time, and rising tokens.
- * - Another name has two holders only while the mesh is divided, and one of the two warns in that period.
+ * @param periods earliest first
+ * @param tenures one for each run of work, earliest first. A holder is a program's label, `#` and the number of the run.
  */
-export function brokenLaws(evidence: Evidence): string[] {
-  const { mode, periods, tenures } = evidence
+export function brokenLaws(periods: readonly Period[], tenures: readonly Tenure[]): string[] {
   const faults = tenures.flatMap((next, index) => {
-    const period = periodAt(periods, next.from)
     const earlier = tenures.slice(0, index).filter(({ name }) => name === next.name)
-    const isGuarded = mode === 'electors' || (mode === 'replicas' && next.name === SINGLETON)
     const texts = earlier
       .filter(({ until }) => until >= next.from)
-      .flatMap((other) => {
-        const overlap = `${programOf(next)} began '${next.name}' beside ${programOf(other)}`
-        if (isGuarded) return `${overlap}, despite ${mode}`
-        if (!period.isDivided) return `${overlap}, in an undivided mesh`
-        return hasWarned(evidence, period, [other, next]) ? [] : `${overlap}, and neither warned`
-      })
-    const higher = isGuarded ? earlier.findLast((other) => !isAbove(next, other)) : undefined
+      .map((other) => `${programOf(next)} began '${next.name}' beside ${programOf(other)}`)
+    const higher = earlier.findLast((other) => !isAbove(next, other))
     if (higher !== undefined)
       texts.push(`the token of ${programOf(next)} for '${next.name}' is not above that of ${programOf(higher)}`)
-    return texts.map((text) => `${period.title}: ${text}`)
+    const { title } = periods.findLast(({ from }) => from <= next.from)!
+    return texts.map((text) => `${title}: ${text}`)
   })
   return [...new Set(faults)]
+}
+
+/** The longest time between `from` and `until` in which none of the tenures ran. They come earliest first. */
+export function longestPause(tenures: readonly Tenure[], from: number, until: number): number {
+  let longest = 0
+  let workedUntil = from
+  for (const tenure of tenures.filter((one) => one.from < until)) {
+    longest = Math.max(longest, tenure.from - workedUntil)
+    workedUntil = Math.max(workedUntil, tenure.until)
+  }
+  return Math.max(longest, until - workedUntil)
 }
 
 export function programOf({ holder }: Pick<Tenure, 'holder'>): string {
   return holder.split('#')[0]!
 }
 
-function periodAt(periods: readonly Period[], at: number): Period {
-  return periods.findLast(({ from }) => from <= at)!
-}
-
 /** A program may resume its work under the same token. */
 function isAbove(next: Tenure, earlier: Tenure): boolean {
   return next.token > earlier.token || (next.token === earlier.token && programOf(next) === programOf(earlier))
-}
-
-function hasWarned({ log, periods }: Evidence, period: Period, holders: readonly Tenure[]): boolean {
-  return log.some(
-    ({ program, text, at }) =>
-      periodAt(periods, at) === period &&
-      holders.some((one) => programOf(one) === program && text.includes(`'${one.name}'`)) &&
-      /WARN.*replicas/.test(text),
-  )
 }

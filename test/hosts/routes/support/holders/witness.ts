@@ -1,9 +1,14 @@
 import { monotonic } from '../../../support/monotonic.ts'
 import { type Held, type Tenure, tenuresOf } from '../../../support/tenures.ts'
 import type { Caller } from './fleet.ts'
-import type { LogLine } from './laws.ts'
 
 const READ_MS = 100
+
+interface LogLine {
+  readonly program: string
+  readonly text: string
+  readonly at: number
+}
 
 /** Reads the output of the programs, and notes when each line of their logs came. */
 export class Witness implements Disposable {
