@@ -25,6 +25,8 @@ function sight(at: number, ids: readonly string[], arbiter: string | null = null
     at,
     actors: ids.map((id) => ({ id, name: id })),
     arbiter: arbiter === null ? null : { id: arbiter, term: 1 },
+    electors: [],
+    waits: null,
     digest: '',
     suspects: [],
     condition: '',

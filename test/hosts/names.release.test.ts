@@ -53,7 +53,8 @@ describe.skipIf(reason !== undefined)(
       const before = await names.asked()
       network.heal()
       network.plug(one, 'down')
-      await expectAgreement([second, third], ['second', 'third'], 30_000)
+      // the only elector is silent, so they have no arbiter
+      await expectAgreement([second, third], ['second', 'third'], 30_000, 'none')
       expect(await names.asked()).toBeGreaterThan(before)
 
       // the cable is in again: one mesh, wherever the name leads

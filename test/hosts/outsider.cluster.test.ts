@@ -88,7 +88,8 @@ describe.skipIf(reason !== undefined)(
         join: member.addresses,
       })
       await eventually('it has knocked', () => outside.traffic().dials > dials)
-      await eventually('it has given up', async () => (await stranger.sight()).arbiter?.id === stranger.id)
+      await eventually('it was refused', () => stranger.output.includes('secret'), 20_000)
+      expect((await stranger.sight()).arbiter).toBeNull()
       for (const root of [member, stranger]) expect(namesIn(await root.sight())).toBe(root.name)
       for (const root of [stranger, member]) await root.leave()
     })

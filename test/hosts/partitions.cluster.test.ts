@@ -13,14 +13,14 @@ describe.skipIf(reason !== undefined)(`a network partition${reason === undefined
   expectNothingLeft()
 
   test(
-    'of two hosts from three gives each side an arbiter, and healing leaves one',
+    'of two hosts from three leaves only the three with an arbiter, until it heals',
     { timeout: deadline(TEST_MS) },
     async () => {
       await using hosts = await startHosts(5, runtime.path)
       const { network, members } = hosts
       network.split(network.hosts.slice(0, 2), network.hosts.slice(2))
       await Promise.all([
-        expectAgreement(members.slice(0, 2), ['h1', 'h2'], APART_MS),
+        expectAgreement(members.slice(0, 2), ['h1', 'h2'], APART_MS, 'none'),
         expectAgreement(members.slice(2), ['h3', 'h4', 'h5'], APART_MS),
       ])
       await expectHealed(hosts)

@@ -73,7 +73,7 @@ describe.skipIf(reason !== undefined)(`hosts under network faults${reason === un
       for (const other of others) network.cut(other, deaf)
       await expectAgreement(members.slice(0, 4), ['h1', 'h2', 'h3', 'h4'], APART_MS)
       // it distrusts itself first, and gives all others up at one moment
-      await expectAgreement(members.slice(4), ['h5'], ALONE_MS)
+      await expectAgreement(members.slice(4), ['h5'], ALONE_MS, 'none')
       await expectHealed(hosts)
     },
     deadline(TEST_MS),

@@ -26,25 +26,6 @@ describe.skipIf(whyNoNetwork() !== undefined)(
   'the route to the arbiter (needs root)',
   { timeout: deadline(60_000) },
   () => {
-    test('a host that restarts becomes the arbiter of programs without a port', async ({ skip }) => {
-      using machines = meshHosts(3, skip)
-      const [hub, one, two] = machines.hosts as [Host, Host, Host]
-      const profile = 'loopback'
-      await using first = await startClaimant(machines, hub, 'first', { profile }, { isElastic: true })
-      await using shop = await startClaimant(machines, one, 'shop', { profile }, { isElastic: true, hasPort: false })
-      await using mail = await startClaimant(machines, two, 'mail', { profile }, { isElastic: true, hasPort: false })
-      const tokens = [await tryClaim(shop), await tryClaim(mail)]
-      await first[Symbol.asyncDispose]()
-      for (const program of [shop, mail]) program.type('watch')
-      await Promise.any([shop, mail].map((program) => program.waitForLine(/^arbiter: (shop|mail)/, LIMIT)))
-      await using _ = await startClaimant(machines, hub, 'first', { profile }, { isElastic: true })
-      const follows = (program: Program): boolean => linesAfter(program, 'arbiter: ').at(-1) === 'first'
-      await eventually('the host leads', () => follows(shop) && follows(mail), LIMIT)
-      tokens.push(await tryClaim(shop), await tryClaim(mail))
-      expect(tokens.filter((token) => token.startsWith('NO_ROUTE'))).toEqual([])
-      expect(tokens).toEqual([...new Set(tokens)].toSorted())
-    })
-
     test('a claim without a route fails or warns, and names both ends', async ({ skip }) => {
       using machines = meshHosts(3, skip)
       const [hub, one, two] = machines.hosts as [Host, Host, Host]

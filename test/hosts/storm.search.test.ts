@@ -43,8 +43,7 @@ test.each(['elastic', 'quorum'] as const)(
     const { events, looks } = await storm({ members, laws, random, ms: STORM_MS, restart: start })
     await expectAgreement(members, everybody, 20_000)
     await Promise.all(members.map((member) => expectFound(member, everybody[Math.floor(random() * everybody.length)]!)))
-    // two halves of an elastic mesh may have an arbiter each; so may whoever is frozen, and those that go on without it
-    if (mode === 'quorum') laws.checkReigns()
+    laws.checkReigns()
     expect({
       broken: laws.broken.slice(0, 20),
       conditions: laws.conditions.slice(0, 20),

@@ -32,6 +32,26 @@ export async function expectSettled(members: readonly Member[], names: readonly 
   await eventually(`${members.map(({ name }) => name).join(', ')} agree, and suspect nobody`, isSettled, ms)
 }
 
+/** Waits until the roll of each member has exactly these electors. @param ms timeout on an idle machine */
+export async function expectElectors(
+  members: readonly Member[],
+  electors: readonly Member[],
+  ms: number,
+): Promise<void> {
+  const expected = electors
+    .map(({ name }) => name)
+    .toSorted()
+    .join(' ')
+  const haveThem = async (): Promise<boolean> => {
+    for (const member of members) {
+      const seen = (await member.sight()).electors.toSorted().join(' ')
+      if (seen !== expected) throw new Error(`the roll of ${member.name} has ${difference(seen, expected)}`)
+    }
+    return true
+  }
+  await eventually(`the electors are ${expected}`, haveThem, ms)
+}
+
 /** @throws Error that names the difference, unless the members agree */
 async function readAgreedSights(
   members: readonly Member[],
@@ -56,7 +76,8 @@ async function readAgreedSights(
   )
   const ruler = sights[0]?.arbiter ?? null
   const known = members.some(({ id }) => id === ruler?.id)
-  if (arbiter === 'one' ? !known : ruler !== null) throw new Error(`the arbiter is ${JSON.stringify(ruler)}`)
+  if (arbiter === 'one' ? !known : ruler !== null)
+    throw new Error(`the arbiter is ${JSON.stringify(ruler)}; ${sights[0]?.waits}`)
   return sights
 }
 

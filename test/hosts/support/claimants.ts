@@ -38,7 +38,7 @@ export async function startClaimant(
   host: Host,
   name: string,
   { profile, isLastRelease }: Side,
-  { quorum = ['first'], port = PORT, hasPort = true, isElastic = false } = {},
+  { quorum = ['first'], port = PORT, hasPort = true } = {},
 ): Promise<Program> {
   const listen = `/ip4/${host.address}/tcp/${port}`
   const options = {
@@ -49,7 +49,7 @@ export async function startClaimant(
     join: machines.hosts
       .map(({ address }) => `/ip4/${address}/tcp/${PORT}`)
       .filter((other) => !hasPort || other !== listen),
-    ...(isElastic ? {} : { arbiter: { quorum } }),
+    arbiter: { quorum },
   }
   const program = await machines.start(host, 'test/hosts/fixtures/claiming-program.ts', {
     args: [JSON.stringify(options)],

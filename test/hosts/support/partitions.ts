@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { expectAgreement, expectFoundEverywhere, expectSettled } from './agreement.ts'
+import { expectAgreement, expectElectors, expectFoundEverywhere, expectSettled } from './agreement.ts'
 import { type Member, shareSecret, startMember } from './member.ts'
 import { makeNetwork, type Network } from './network.ts'
 
@@ -17,7 +17,7 @@ interface Hosts extends AsyncDisposable {
   readonly names: readonly string[]
 }
 
-/** Roots `h1`… on hosts of their own, each with its own runtime directory; all but the first join by the first one's address. */
+/** Three or five electors `h1`… on hosts of their own, each with its own runtime directory; all but the first join by the first one's address. */
 export async function startHosts(count: number, runtimeDir: string, quorum?: readonly string[]): Promise<Hosts> {
   await using stack = new AsyncDisposableStack()
   const network = stack.use(makeNetwork(count))
@@ -35,6 +35,7 @@ export async function startHosts(count: number, runtimeDir: string, quorum?: rea
   }
   const names = members.map(({ name }) => name)
   await expectAgreement(members, names, 10_000)
+  await expectElectors(members, members, 10_000)
   const owned = stack.move()
   return { network, members, names, [Symbol.asyncDispose]: async () => await owned.disposeAsync() }
 }

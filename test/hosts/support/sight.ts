@@ -7,6 +7,10 @@ export interface Sight {
   readonly at: number
   readonly actors: readonly SeenActor[]
   readonly arbiter: { readonly id: string; readonly term: number } | null
+  /** The names on its roll. Empty during a change, in which the old electors still have their say. */
+  readonly electors: readonly string[]
+  /** Why it has no arbiter. */
+  readonly waits: string | null
   readonly digest: string
   /** Suspected peers, with the duration of each suspicion. */
   readonly suspects: readonly { readonly id: string; readonly ms: number }[]
