@@ -16,6 +16,8 @@ import { refOf } from '../kit/routes/ref-of.ts'
 const PAGE_STALL_MS = 60_000
 /** The shortest time between two updates, in milliseconds. */
 const UPDATE_MS = 200
+/** Milliseconds without an arbiter before the page raises an alarm. An ordinary election is shorter. */
+const ELECTION_MS = 8_000
 /** Events beside the map. The timeline has the others, and the minor ones. */
 const LATEST_EVENTS = 30
 const MINOR_EVENTS = new Set(['linkUp', 'linkDown', 'updated', 'joined'])
@@ -84,12 +86,14 @@ export class PageStream implements Viewer {
     const { status, model, details, names } = this.#feed
     if (status.state !== 'live') return this.#changesIn({ status })
     const { arbiter } = model
+    const { at, reigns, election } = this.#feed.meshView!.snapshot()
+    const isElecting = at < (reigns.at(-1)?.since ?? 0) + ELECTION_MS
     const events = this.#feed.events(isMajor)
     return {
       ...this.#changesIn({
         status,
         arbiter: arbiter && { ...names.named(refOf(arbiter)), term: arbiter.term },
-        waits: this.#feed.meshView?.snapshot().election.waits ?? null,
+        waits: isElecting ? null : (election.waits ?? null),
         links: linksOf(model),
         gossip: (this.focus.gossip === true ? this.#feed.gossip() : undefined) ?? null,
         ...featureFields((fields) => fields.update?.(model)),

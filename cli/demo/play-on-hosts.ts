@@ -50,7 +50,7 @@ export async function playOnHosts(
 ): Promise<void> {
   const branch = { namespace: 'greenroom-demo', url: pathToFileURL(unpackShop(temporaryFolder()).branch).href }
   const demo: Demo = { mesh, demoId: randomBytes(4).toString('hex'), branch, output }
-  await output.line(`the hosts of mesh '${mesh}' run a shop: pull the arbiter's plug, and watch the election`)
+  await output.line(`the hosts of mesh '${mesh}' run a shop: with three, pull the arbiter's plug to see an election`)
   const main = (): Promise<void> =>
     raceTasks(
       () => followHosts(demo),

@@ -15,8 +15,8 @@ import { watchReplicas } from './watch-replicas.ts'
 /** Options for `singleton`. */
 export interface SingletonOptions {
   /**
-   * How many actors call this singleton, 1 to 100. The work then runs only while more than half of them can talk, so a
-   * partition or a restart cannot make it run twice. Default: none, and each side of a partition runs the work.
+   * How many actors call this singleton, 1 to 100. The work then runs only while more than half of them can talk, so
+   * not even a second arbiter, as after a wrong reset, can make it run twice. Default: none, and the arbiter decides.
    *
    * Give all callers the same number, and endless work: a caller that has returned no longer counts. A new caller counts
    * only after 6 s in profile `loopback`, 12 s in `lan` and 40 s in `wan`. A caller that lacks a majority warns and waits.
@@ -52,8 +52,7 @@ export interface SingletonRun {
  * waits until it is cancelled, so use {@link claim} for work that a drain needs.
  *
  * Work can overrun its lease if it ignores cancellation or its process is frozen. Send `token` with every external
- * write, and have the resource reject lower tokens. Without `replicas` or declared electors, each side of a partition
- * runs the work, and the smaller side warns.
+ * write, and have the resource reject lower tokens. While the mesh has no arbiter, the callers warn and wait.
  *
  * @param name 1 to 256 bytes; it counts as one of this actor's claims
  * @returns the function's result, if this actor still holds the name then

@@ -9,7 +9,7 @@ import { SearchDialog } from './search-dialog.tsx'
 import { Toasts } from '../../kit/page/parts/toasts.tsx'
 import { Explanation } from '../../kit/page/parts/explanation.tsx'
 import { choose, href, route } from '../../kit/page/route.ts'
-import { actors, connection, hello, now, refusal, status } from '../../kit/page/state.ts'
+import { actors, connection, hello, latest, now, refusal, status } from '../../kit/page/state.ts'
 import { toggleTheme } from '../../kit/page/stored.ts'
 import { VIEWS } from './view-list.ts'
 import { ActorPage } from './views/actor-page.tsx'
@@ -142,6 +142,11 @@ function Main({ view }: { view: string }): VNode {
           <span>
             <b>{trouble}.</b> This is the state at {clock(now.value)}. Reconnecting…
           </span>
+        </p>
+      )}
+      {!trouble && latest.value.waits && (
+        <p class="banner" role="alert">
+          <b>No arbiter:</b> {latest.value.waits}
         </p>
       )}
       <main class={trouble && 'stale'}>

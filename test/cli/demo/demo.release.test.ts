@@ -28,6 +28,11 @@ async function showsWork(page: Page, ...names: string[]): Promise<void> {
     await shows(region(page, `Root ${name}`).getByRole('listitem').filter({ hasText: 'demo:catalogue' }), /^\d{2,}\/s$/)
 }
 
+async function arbiterOn(page: Page): Promise<string> {
+  const name = region(page, 'Arbiter').getByText(/alpha|beta|gamma/)
+  return (await name.innerText()).trim()
+}
+
 async function startDemo(stage: Stage, ...hosts: string[]): Promise<Program> {
   const demo = await stage.start('laptop', ['demo'])
   for (const name of hosts) await demo.waitForLine(`${name} takes part`, STEP_MS)
@@ -66,13 +71,9 @@ describe.skipIf(!hasChromium || whyNoNetwork() !== undefined)('greenroom demo, i
     await takePicture(page, '1-before')
 
     const roots = new Map(Object.entries({ alpha, beta, gamma }))
-    const arbiter = (
-      await region(page, 'Arbiter')
-        .getByText(/alpha|beta|gamma/)
-        .innerText()
-    ).trim()
+    const arbiter = await arbiterOn(page)
     const others = [...roots.keys()].filter((name) => name !== arbiter)
-    const successor = `(${others.join('|')}|demo@laptop)`
+    const successor = `(${others.join('|')})`
     const hall = await openPage(browser, `${await addressOf(demo)}/stage`)
     const news = hall.getByRole('status', { name: 'News' })
     await hall.locator('svg .connection').nth(5).waitFor({ state: 'attached' })
@@ -88,9 +89,18 @@ describe.skipIf(!hasChromium || whyNoNetwork() !== undefined)('greenroom demo, i
     await showsWork(page, ...others)
     await takePicture(page, '4-after')
 
+    // Of the two that are left, the arbiter is the only elector.
+    const second = await arbiterOn(page)
+    stage.plug(second, 'down')
+    await shows(hall.getByRole('alert'), new RegExp(`'${second}'.* missing.*greenroom arbiter --reset`))
+    await takePicture(hall, '4-waiting')
+    stage.plug(second, 'up')
+    await shows(region(page, 'Arbiter'), new RegExp(successor))
+    await showsWork(page, second)
+
     stage.plug(arbiter, 'up')
     await shows(news, `${arbiter} is back`)
-    expect(await hall.locator('.bad').count()).toBe(0)
+    expect(await hall.locator('.bad, .banner').count()).toBe(0)
     await showsWork(page, arbiter)
     await takePicture(page, '5-back')
     await interrupt(demo)

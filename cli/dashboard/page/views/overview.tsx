@@ -9,17 +9,7 @@ import { Icon } from '../../../kit/page/parts/icon.tsx'
 import { Sparkline } from '../../../kit/page/parts/sparkline.tsx'
 import { paged } from '../../../kit/page/parts/table.tsx'
 import { href } from '../../../kit/page/route.ts'
-import {
-  actors,
-  arbiter,
-  events,
-  hosts,
-  latest,
-  nameWithHost,
-  readings,
-  totals,
-  trend,
-} from '../../../kit/page/state.ts'
+import { actors, arbiter, events, hosts, nameWithHost, readings, totals, trend } from '../../../kit/page/state.ts'
 import { MeshMap } from './mesh-map.tsx'
 
 const HOSTS_A_PAGE = 12
@@ -82,7 +72,7 @@ function Tiles(): VNode {
             {leader ? nameWithHost(leader) : 'None'}
           </>
         }
-        note={leader ? `term ${arbiter.value?.term}` : (latest.value.waits ?? 'waiting for an election')}
+        note={leader ? `term ${arbiter.value?.term}` : 'waiting for an election'}
       >
         {leader && <StopButton actor={leader} how="kill" />}
       </Tile>
