@@ -71,7 +71,8 @@ async function runHost(args: readonly string[], onUp: () => void): Promise<void>
   using _killer = addAbortListener(signal, () => child.kill('SIGKILL'))
   await once(child, 'close')
   signal.throwIfAborted()
-  if (wasUp) return
+  // A host can be the arbiter, and so be killed, before it has said that it is up.
+  if (wasUp || child.signalCode === 'SIGKILL') return
   const how = child.signalCode ?? `code ${child.exitCode}`
   throw new CommandError('NOT_UP', EXIT.failed, `a program of the demo ended at its start, with ${how}\n${stderr}`)
 }

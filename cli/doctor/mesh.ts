@@ -62,7 +62,7 @@ function judgeArbiter({ snapshot: { arbiter, election }, roots }: MeshFacts): Fi
       visible(election.waits ?? "an election takes a few seconds: try again, then check 'greenroom events'"),
     )
   const who = `${showRef(arbiter)} is the arbiter in term ${arbiter.term}`
-  const hosts = new Set(roots.flatMap(({ vitals }) => vitals?.host ?? []))
+  const hosts = new Set(roots.flatMap(({ isHere, vitals }) => (vitals === undefined ? [] : `${isHere} ${vitals.host}`)))
   if (election.mode === 'quorum' || election.electors?.length !== 1 || hosts.size < 2) return ok('arbiter', who)
   return note(
     'arbiter',

@@ -47,7 +47,14 @@ export class LargeMesh {
   readonly connect = async (): Promise<MeshView> => {
     const { members, logLines } = this
     const arbiter = { ...members[0], term: 1 }
-    const snapshot = { arbiter, election: {}, reigns: [], digest: '', suspicions: [], links: [] } as unknown as DiscoverySnapshot
+    const snapshot = {
+      arbiter,
+      election: {},
+      reigns: [],
+      digest: '',
+      suspicions: [],
+      links: [],
+    } as unknown as DiscoverySnapshot
     const observer = {
       gate: members[0],
       snapshot: async () => snapshot,
