@@ -18,7 +18,8 @@ export function hasRetired(step: Step, since: number, hasWantedRoll: boolean): b
   const deadline = since + RETIRE_LEASES * profile.lease
   if (state.links.size === 0 || !takesPart(state) || election.hasCommittee || now >= deadline) return true
   setTimerBy(step, 'seat', Math.min(deadline, now + profile.heartbeat))
-  if (election.leadership === undefined) return !isCountedOn(step)
+  // A candidate that gave up now would leave a gap in the terms, and the next arbiter would have to wait out all leases.
+  if (election.leadership === undefined) return election.candidacy?.phase !== 'standing' && !isCountedOn(step)
   // The successor can begin the work of `runOnArbiter` at once if it has ended here.
   return hasWantedRoll && (election.works === 0 || now >= since + profile.heartbeat)
 }

@@ -19,14 +19,15 @@ export function stepDown(step: Step): void {
   flush(step)
 }
 
-/** Resigns, sends the grants to all who may win the next term, and asks one elector to stand at once. */
+/** Sends the grants to all who may win the next term, resigns, and asks one elector to stand at once. */
 export function handOver(step: Step, leadership: Leadership): void {
   const { state } = step
   const { token } = leadership
   const successor = successorOf(step, leadership)
-  stepDown(step)
   const heirs = heirsOf(state).slice(0, MAX_SEATS)
+  // The only seat of a roll is elected as soon as it is released, so the grants go first.
   sendClaimHandover(step, token, new Set([...membersOf(state, leadership).values(), ...heirs]))
+  stepDown(step)
   if (successor !== undefined) send(step, successor, { type: 'handover', token, ...electorateOfClaims(state) })
 }
 
