@@ -19,7 +19,7 @@ export function seedsAtStart({ hints, places }: JoinSeeds): Seeds {
     addresses: [...pinned, ...places.map((address) => ({ address, peerId: undefined }))],
     // One or two hosts are a way in. If only they had seats, the mesh would depend on one machine.
     nameAll: isOneName || hints.length + places.length > 2,
-    mayBeLate: false,
+    mayBeLate: places.some(isName),
   }
 }
 
@@ -41,7 +41,7 @@ export function seedsNow(
   return {
     addresses: [...start.addresses.slice(0, join.hints.length), ...resolved.flat()],
     nameAll: start.nameAll || resolved.some(hasSeveral),
-    mayBeLate: join.places.some(isName) && ageMs < 2 * DNS_CACHE_MS,
+    mayBeLate: start.mayBeLate && ageMs < 2 * DNS_CACHE_MS,
   }
 }
 

@@ -12,7 +12,7 @@ import { type Resolve, resolveSeed } from './resolve-seed.ts'
 
 export interface SeedWatchOptions {
   readonly network: Pick<Network, 'dialAddress' | 'peerId'>
-  readonly discovery: Pick<Discovery, 'hint' | 'searched' | 'state'>
+  readonly discovery: Pick<Discovery, 'hint' | 'now' | 'searched' | 'state'>
   /** A multiaddr without a peer id. */
   readonly seed: string
   /** Called after each look-up and its dials. */
@@ -37,6 +37,8 @@ export interface SeedAnswers {
 export class SeedWatch {
   /** Why the search is not over; undefined once it is. */
   unanswered: string | undefined = 'no answer'
+  /** When the last look-up began that has resolved, on discovery's clock. */
+  askedAt = -Infinity
   readonly #options: SeedWatchOptions
   readonly #closing = new AbortController()
   readonly #log = areaLog('discovery')
@@ -88,7 +90,9 @@ export class SeedWatch {
 
   async #round(): Promise<void> {
     const { state } = this.#options.discovery
+    const askedAt = this.#options.discovery.now()
     const addresses = await this.#resolve()
+    if (addresses !== undefined) this.askedAt = askedAt
     this.#addresses = addresses ?? this.#addresses
     if (addresses !== undefined) await this.#dialAll(addresses)
     if (this.#closing.signal.aborted) return

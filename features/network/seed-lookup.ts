@@ -56,7 +56,8 @@ function seedTeller(discovery: Discovery, join: JoinSeeds, watches: ReadonlyMap<
   const { state } = discovery
   const startedAt = discovery.now()
   return () => {
-    const seeds = seedsNow(state, join, (place) => watches.get(place)?.found, discovery.now() - startedAt)
+    const found = seedsNow(state, join, (place) => watches.get(place)?.found, discovery.now() - startedAt)
+    const seeds = { ...found, askedAt: Math.min(...watches.values().map(({ askedAt }) => askedAt)) }
     if (!isDeepStrictEqual(seeds, state.election.seeds)) discovery.feed({ type: 'seeds', seeds })
   }
 }

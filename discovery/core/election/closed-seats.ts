@@ -36,9 +36,11 @@ export function noteSeatChange({ state, now }: Step, change: Change): void {
   else if (!isLast || now - (closedAt.get(id) ?? now) > state.profile.hiddenTtl) closedAt.delete(id)
 }
 
-/** Whether a founding can do without a seat. */
+/** Whether a founding can do without a seat. The time counts until the last look-up, since DNS may have failed since. */
 export function isGone(step: Moment, seat: Seat): boolean {
-  return isAbsent(step.state, seat.id) && closedFor(step, seat) >= DNS_CACHE_MS
+  const { state, now } = step
+  const askedAt = state.election.seeds?.askedAt ?? now
+  return isAbsent(state, seat.id) && closedFor({ state, now: askedAt }, seat) >= DNS_CACHE_MS
 }
 
 export function closedSeats(step: Step): RollNews['closed'] {

@@ -1,10 +1,10 @@
 import { longerProfile } from '../../records/profile.ts'
-import type { ActorRecord, SeatAdvert } from '../../records/record.ts'
+import type { ActorRecord } from '../../records/record.ts'
 import { heirsOf } from '../state/electorate.ts'
 import { hasPort, holderOf, namedMachines } from '../state/machines.ts'
 import { profileNamed } from '../state/peer-profiles.ts'
 import { isNewer, type Roll } from '../state/roll.ts'
-import { type FoundSeat, isOwnLoneRoll, isPrivate, type SeatState } from '../state/seat-state.ts'
+import { type FoundSeat, isOwnLoneRoll, isPrivate, joinOf, type SeatState } from '../state/seat-state.ts'
 import { type CoreState, ownRecord, setTimerBy, type Step } from '../state/state.ts'
 import { raiseTermOffset } from '../state/term-offset.ts'
 import { mergeRoll } from './learn-roll.ts'
@@ -91,9 +91,7 @@ export function reviewAdvert(state: CoreState): boolean {
   const { seat, election } = state
   if (seat === undefined) return false
   const { id, turn, advert } = seat
-  let join: SeatAdvert['join'] = 'none'
-  if (namedMachines(state).includes(id)) join = 'own'
-  else if (election.seeds !== undefined) join = election.seeds.mayBeLate ? 'late' : 'others'
+  const join = namedMachines(state).includes(id) ? 'own' : joinOf(election.seeds)
   if (advert.id === id && advert.turn === turn && advert.join === join) return false
   seat.advert = { id, turn, join }
   return true

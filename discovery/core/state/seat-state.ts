@@ -55,6 +55,8 @@ export interface Seeds {
   readonly nameAll: boolean
   /** Whether a name may only be late in listing this root. */
   readonly mayBeLate: boolean
+  /** When the oldest of these answers was asked for, on the core's clock. Absent if nothing was looked up. */
+  readonly askedAt?: number | undefined
 }
 
 /** A root's part in its machine's seat. */
@@ -81,18 +83,24 @@ export class SeatState {
   /** What this root's record was last asked to say. */
   advert: SeatAdvert
 
-  constructor({ found, isHeld }: SeatOptions, hasSeeds: boolean) {
+  constructor({ found, isHeld }: SeatOptions, seeds: Seeds | undefined) {
     const { stored, turn } = found
     this.isHeld = isHeld
     this.stored = stored
     this.turn = turn
     this.found = found
-    this.advert = { id: stored.id, turn, join: hasSeeds ? 'others' : 'none' }
+    this.advert = { id: stored.id, turn, join: joinOf(seeds) }
   }
 
   get id(): string {
     return this.stored.id
   }
+}
+
+/** What a root says of its option `join`, while that does not name its machine. */
+export function joinOf(seeds: Seeds | undefined): SeatAdvert['join'] {
+  if (seeds === undefined) return 'none'
+  return seeds.mayBeLate ? 'late' : 'others'
 }
 
 /** A seat that ends with its root. */

@@ -212,7 +212,7 @@ export class CoreState {
     this.profile = profile
     this.limits = { ...coreLimits, ...limits }
     this.quorum = quorum
-    this.seat = seat && new SeatState(seat, seeds !== undefined)
+    this.seat = seat && new SeatState(seat, seeds)
     this.resetAfterMs = resetAfterMs
     this.election.seeds = seeds
     this.election.isInvited = isInvited

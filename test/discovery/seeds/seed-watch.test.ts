@@ -30,6 +30,7 @@ async function look(ips: readonly string[] | Error, answer: (ip: string) => stri
     discovery: {
       state: createCore({ profile: profiles.loopback }),
       hint: (peers) => seen.hinted.push(...peers.map(({ peerId }) => peerId)),
+      now: () => 0,
       searched: () => {
         seen.isOver = true
       },
