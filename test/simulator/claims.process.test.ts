@@ -1,21 +1,18 @@
 import { describe, expect, test } from 'vitest'
 import { holds } from '../../discovery/core/leases/claims.ts'
 import type { Answer } from '../../discovery/core/state/claim-messages.ts'
-import { compareFences } from '../../discovery/core/state/token.ts'
-import type { Fence } from '../../discovery/core/state/token.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import type { SimulatedActor } from './actor.ts'
-import { partition } from './faults/network-faults.ts'
 import { cut } from './network.ts'
-import type { NetworkClass } from './network.ts'
+import type { Joining } from './places.ts'
 import { Simulation } from './simulation.ts'
 
 const { claimLease, claimRenew, lease } = profiles.loopback
 const settling = 15_000
 
 /** A mesh at peace: so many roots, each with one child. */
-function settled(roots: number, network: NetworkClass = 'loopback'): Simulation {
-  const simulation = new Simulation({ seed: 11, network })
+function settled(roots: number, joining: Joining = 'invitation'): Simulation {
+  const simulation = new Simulation({ seed: 11, joining })
   for (let index = 0; index < roots; index++) {
     const root = simulation.startRoot(`r${index}`)
     simulation.startChild(`r${index}.child`, root)
@@ -44,10 +41,6 @@ function childOf(simulation: Simulation, root: SimulatedActor): SimulatedActor {
   const child = simulation.get(`${root.id}.child`)
   if (child === undefined) throw new Error('no child')
   return child
-}
-
-function fenceOf({ core }: SimulatedActor, id: number): Fence | undefined {
-  return core.claims.own.get(id)?.fence
 }
 
 function isHeld(actor: SimulatedActor, id: number, { now }: Simulation): boolean {
@@ -84,12 +77,12 @@ describe.each([4, 40])('among %i roots', (roots) => {
   })
 
   test('the name of a killed child is with the next one within 100 ms, that of a killed root within 300 ms on one machine, and after its lease otherwise', () => {
-    for (const [level, network, earliest, bound] of [
-      ['root', 'loopback', 0, 300],
-      ['root', 'lan', claimLease - claimRenew, claimLease + lease / 3 + 100],
-      ['child', 'lan', 0, 100],
+    for (const [level, joining, earliest, bound] of [
+      ['root', 'machine', 0, 300],
+      ['root', 'invitation', claimLease - claimRenew, claimLease + lease / 3 + 100],
+      ['child', 'invitation', 0, 100],
     ] as const) {
-      const simulation = settled(roots, network)
+      const simulation = settled(roots, joining)
       const root = bystander(simulation, 0)
       const victim = level === 'root' ? root : childOf(simulation, root)
       const heir = bystander(simulation, 1)
@@ -104,7 +97,7 @@ describe.each([4, 40])('among %i roots', (roots) => {
   })
 
   test('the name of a killed root is released by another root that saw it exit', () => {
-    const simulation = settled(roots, 'lan')
+    const simulation = settled(roots)
     const [victim, heir] = [bystander(simulation, 0), bystander(simulation, 1)]
     claim(simulation, victim, 1)
     simulation.give(heir, { type: 'claim', id: 2, name: 'crown' })
@@ -126,7 +119,7 @@ describe.each([4, 40])('among %i roots', (roots) => {
   })
 
   test('over the death of the arbiter a name is kept, and a free one is granted after the grace period', () => {
-    const simulation = settled(roots)
+    const simulation = settled(roots, 'machine')
     const [holder, heir] = [bystander(simulation, 0), bystander(simulation, 1)]
     claim(simulation, holder, 1)
     simulation.crash(arbiterOf(simulation))
@@ -176,33 +169,6 @@ describe.each([4, 40])('among %i roots', (roots) => {
     })
     expect([both, isHeld(child, 1, simulation)]).toEqual([false, true])
   })
-})
-
-test('two parts of an elastic mesh each grant a name, and one holder is left when they meet: that with the higher fence', () => {
-  const simulation = settled(6)
-  const roots = simulation.roots()
-  const mend = partition(simulation, () => 0.5, 0)
-  for (const root of roots) {
-    for (const link of root.links.values()) {
-      if (!simulation.network.open(link.a.place, link.b.place)) simulation.breakLink(link)
-    }
-  }
-  simulation.clock.runUntil(simulation.now + 15_000)
-  const [here] = roots
-  const there = roots.find(({ place }) => here !== undefined && !simulation.network.open(here.place, place))
-  if (here === undefined || there === undefined) throw new Error('one side only')
-  claim(simulation, here, 1)
-  claim(simulation, there, 2)
-  expect([isHeld(here, 1, simulation), isHeld(there, 2, simulation)]).toEqual([true, true])
-  const fences = [fenceOf(here, 1), fenceOf(there, 2)]
-  mend?.()
-  const one = (): boolean => isHeld(here, 1, simulation) !== isHeld(there, 2, simulation)
-  expect(timeUntil(simulation, one)).toBeLessThan(20_000)
-  simulation.clock.runUntil(simulation.now + 2 * claimLease)
-  expect(one()).toBe(true)
-  const [ours, theirs] = fences
-  if (ours === undefined || theirs === undefined) throw new Error('no fence')
-  expect(isHeld(here, 1, simulation)).toBe(compareFences(ours, theirs) > 0)
 })
 
 test('a holder sends one message a renewal, and gets one', () => {

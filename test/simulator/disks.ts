@@ -1,4 +1,5 @@
 import type { Input } from '../../discovery/core/state/input.ts'
+import { isPrivate } from '../../discovery/core/state/seat-state.ts'
 import type { FoundSeat, SeatOptions, StoredSeat } from '../../discovery/core/state/seat-state.ts'
 import type { SimulatedActor } from './actor.ts'
 import type { Place } from './places.ts'
@@ -164,6 +165,6 @@ export function ownerOf({ core, name, place }: SimulatedActor): SeatOwner {
 }
 
 /** What a machine has told only itself is not flushed. */
-function isFlushed({ id, core }: SimulatedActor, { roll, boundTo }: StoredSeat): boolean {
-  return core.quorum !== undefined || !(roll?.isLone ?? (roll === undefined && boundTo?.peerId === id))
+function isFlushed({ id, core }: SimulatedActor, stored: StoredSeat): boolean {
+  return core.quorum !== undefined || !isPrivate(stored, id)
 }

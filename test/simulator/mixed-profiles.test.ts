@@ -75,23 +75,11 @@ test('a paused root has the time that its own profile allows', () => {
   expect(roots.map(({ core }) => core.counters.verdicts)).toEqual([0, 0, 0])
 })
 
-test('the grace period counts a voter that was declared dead before the election was won', () => {
-  const { simulation, roots, pass } = settled(5, 'loopback', 'loopback', 'loopback', 'loopback', 'wan')
-  const slow = roots[4]!
-  const arbiter = roots.find((root) => simulation.isArbiter(root))!
-  const [spare, ...others] = roots.filter((root) => root !== arbiter && root !== slow)
-  const late = { loss: 0, duplication: 0, delay: 100 }
-  simulation.network.disturb({ weather: (from, to) => (from === slow.place || to === slow.place ? undefined : late) })
-  for (const root of [arbiter, spare!]) simulation.crash(root)
-  const hasItsVote = ({ core: { election } }: SimulatedActor) =>
-    election.candidacy?.phase === 'standing' && election.candidacy.granted.has(slow.name)
-  while (!others.some(hasItsVote) && simulation.now < 60_000) pass(1)
-  const candidate = others.find(hasItsVote)!
-  simulation.crash(slow, true)
-  const end = { peerId: slow.id, inc: slow.inc, rev: 0, state: 'dead', by: candidate.id, age: 0 } as const
-  const message = { type: 'facts', facts: [{ kind: 'end', end }], claim: null } as const
-  simulation.give(candidate, { type: 'message', from: arbiter.id, via: 'gossip', message })
-  pass(250)
-  const { openAt, clearAt } = candidate.core.claims.table!
+test('the grace period is that of the roll, although no voter has its profile any more', () => {
+  const { simulation, roots, pass } = settled(3, 'wan', 'wan', 'wan')
+  for (const root of roots) simulation.crash(root)
+  const again = roots.map(({ id }) => simulation.startRoot(id, { profile: 'loopback' }))
+  pass(15_000)
+  const { openAt, clearAt } = again.find((root) => simulation.isArbiter(root))!.core.claims.table!
   expect(openAt - clearAt).toBeCloseTo(profiles.wan.claimLease)
 })

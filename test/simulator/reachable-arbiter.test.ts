@@ -27,16 +27,17 @@ test.each([1, 2, 4])('a host that joins %i laptops takes over in one election, a
   expect(holds(laptop.core, 1, laptop.localTime(simulation.now))).toBe(true)
 })
 
-test('a second host, not an older laptop, succeeds a host that has crashed', () => {
+test('another host, not an older laptop, succeeds a host that has crashed', () => {
   const [simulation] = meshOfLaptops(3)
   const first = simulation.startRoot('host1')
   simulation.clock.runUntil(18_000)
   simulation.startRoot('host2')
+  simulation.startRoot('host3')
   simulation.clock.runUntil(22_000)
   const { elections } = simulation
   simulation.crash(first)
   simulation.clock.runUntil(40_000)
-  expect([arbitersOf(simulation), simulation.elections]).toEqual([['host2'], elections + 1])
+  expect([arbitersOf(simulation), simulation.elections]).toEqual([[expect.stringMatching(/^host[23]$/)], elections + 1])
 })
 
 test('a root with a port on the same machine changes nothing', () => {

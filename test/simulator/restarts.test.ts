@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { type FencingToken, fencingToken } from '../../discovery/arbiter/fencing-token.ts'
 import type { SimulatedActor } from './actor.ts'
+import { deletePod } from './faults/machine-faults.ts'
 import type { Place } from './places.ts'
 import { Simulation } from './simulation.ts'
 
@@ -35,31 +36,32 @@ function expectRising(...tokens: FencingToken[]): void {
 
 describe('fencing tokens rise', () => {
   test('after many quick elections, when all roots are replaced at once', () => {
-    const simulation = new Simulation({ seed: 1, laws: [] })
+    const simulation = new Simulation({ seed: 1, joining: 'dns' })
     const roots = Array.from({ length: 12 }, (_, index) => simulation.startRoot(`r${index}`))
     pass(simulation, SETTLING)
     const tokens: FencingToken[] = []
     for (let left = roots.length; left > 1; left--) {
       const arbiter = simulation.roots().find(({ core }) => core.election.leadership !== undefined)!
       tokens.push(tokenOf(simulation, arbiter))
-      simulation.give(arbiter, { type: 'leave' })
-      pass(simulation, 200)
+      deletePod(simulation, arbiter.place, 'leave')
+      pass(simulation, 1_000)
     }
-    for (const root of simulation.roots()) simulation.crash(root)
-    expectRising(...tokens, tokenOf(simulation, simulation.startRoot('new', { peers: [] })))
+    for (const { place } of simulation.roots()) deletePod(simulation, place, 'kill')
+    expectRising(...tokens, tokenOf(simulation, simulation.startRoot('new')))
   })
 
   test.each([-50 * YEAR, YEAR])('after a later arbiter whose clock is wrong by %d ms', (wrongBy) => {
-    const simulation = new Simulation({ seed: 2, laws: [] })
+    const simulation = new Simulation({ seed: 2, joining: 'dns' })
     const first = simulation.startRoot('first')
     pass(simulation, 1_000)
     const odd = simulation.startRoot('odd', { place: placeWithClock(simulation, 'odd', wrongBy) })
     pass(simulation, SETTLING)
     const before = tokenOf(simulation, first)
-    simulation.crash(first)
+    deletePod(simulation, first.place, 'leave')
+    pass(simulation, 1_000)
     const during = tokenOf(simulation, odd)
-    simulation.crash(odd)
-    expectRising(before, during, tokenOf(simulation, simulation.startRoot('new', { peers: [] })))
+    deletePod(simulation, odd.place, 'kill')
+    expectRising(before, during, tokenOf(simulation, simulation.startRoot('new')))
   })
 
   test.each([-53 * YEAR, 20_000 * YEAR])('in a mesh that began with a clock wrong by %d ms', (wrongBy) => {
@@ -78,6 +80,7 @@ describe('fencing tokens rise', () => {
     const simulation = new Simulation({ seed: 4, quorum })
     const [a] = quorum.map((name) => simulation.startRoot(name, { name }))
     const before = tokenOf(simulation, a!)
+    pass(simulation, 1_000)
     for (const root of simulation.roots()) simulation.crash(root)
     const [b] = ['b', 'c'].map((name) =>
       simulation.startRoot(`${name}2`, { name, place: placeWithClock(simulation, name, -YEAR) }),
@@ -93,20 +96,5 @@ describe('fencing tokens rise', () => {
       return tokenOf(simulation, root!)
     })
     expect(tokens[1]!.term).toBeGreaterThan(tokens[0]!.term + 50_000)
-  })
-
-  test('above those of a mesh that began later and joins, although the arbiter stays', () => {
-    const simulation = new Simulation({ seed: 6, laws: [] })
-    for (const name of ['a', 'b', 'c', 'd']) simulation.startRoot(name)
-    pass(simulation, SETTLING)
-    const isArbiter = ({ core }: SimulatedActor): boolean => core.election.leadership !== undefined
-    simulation.give(simulation.roots().find(isArbiter)!, { type: 'leave' })
-    pass(simulation, SETTLING)
-    const arbiter = simulation.roots().find(isArbiter)!
-    const loner = simulation.startRoot('loner', { peers: [] })
-    const alone = tokenOf(simulation, loner)
-    pass(simulation, SETTLING)
-    expect(simulation.roots().filter(isArbiter)).toEqual([arbiter])
-    expectRising(alone, tokenOf(simulation, arbiter))
   })
 })

@@ -11,7 +11,7 @@ import { hasLostMajority, reset, restartElectors } from './recovery.ts'
 import { pick, seeded } from './rng.ts'
 import type { Rng } from './rng.ts'
 import { Simulation } from './simulation.ts'
-import type { CoreUnderTest, SimulationOptions } from './simulation-options.ts'
+import type { CoreUnderTest } from './simulation-options.ts'
 
 /** What came of a run. */
 export interface Outcome {
@@ -30,7 +30,7 @@ export interface Outcome {
 }
 
 /** How a run is watched. */
-export interface RunOptions extends Pick<SimulationOptions, 'older'> {
+export interface RunOptions {
   /** How many of the last lines of the trace to keep. */
   readonly keepTrace?: number
   readonly laws?: readonly LawFamily[]

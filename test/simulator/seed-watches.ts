@@ -26,7 +26,9 @@ export interface SeedSurroundings {
 interface Watch {
   readonly actor: SimulatedActor
   readonly seed: string
+  /** The last answer, and when it was asked for, on the root's clock. */
   addresses: readonly string[] | undefined
+  askedAt: number
   /** The peer id last found at each address. */
   readonly found: Map<string, string>
   isSearching: boolean
@@ -48,6 +50,7 @@ export class SeedWatches {
       actor,
       seed,
       addresses: undefined,
+      askedAt: -Infinity,
       found: new Map(),
       isSearching: true,
       rounds: 0,
@@ -65,7 +68,8 @@ export class SeedWatches {
       const { addresses, found } = watches.find((watch) => watch.seed === seed)!
       return addresses?.map((address) => ({ address, peerId: found.get(address) }))
     }
-    const seeds = seedsNow(actor.core, { hints: [], places: places.join }, foundAt, actor.localTime(clock.now))
+    const found = seedsNow(actor.core, { hints: [], places: places.join }, foundAt, actor.localTime(clock.now))
+    const seeds = { ...found, askedAt: Math.min(...watches.map(({ askedAt }) => askedAt)) }
     if (!isDeepStrictEqual(seeds, actor.core.election.seeds)) this.#world.give(actor, { type: 'seeds', seeds })
   }
 
@@ -75,6 +79,7 @@ export class SeedWatches {
     // A name without addresses fails to resolve, and the last answer stays.
     if (addresses.length === 0) return this.#endRound(watch, true)
     watch.addresses = addresses
+    watch.askedAt = actor.localTime(this.#world.clock.now)
     for (const address of found.keys()) if (!addresses.includes(address)) found.delete(address)
     const wanted = addresses.filter((address) => actor.core.registry.get(found.get(address) ?? '') === undefined)
     if (wanted.length === 0) return this.#endRound(watch, true)
@@ -119,7 +124,7 @@ export class SeedWatches {
     const { clock, rng, places, dnsCacheMs } = this.#world
     const cached = this.#caches.get(place)
     if (cached !== undefined && clock.now < cached.until) return cached.addresses
-    const madeAt = clock.now - rng() * dnsCacheMs
+    const madeAt = clock.now - (place.hasOldestAnswers ? 1 : rng()) * dnsCacheMs
     const addresses = places.listedAt(madeAt)
     this.#caches.set(place, { addresses, until: clock.now + rng() * (madeAt + dnsCacheMs - clock.now) })
     return addresses

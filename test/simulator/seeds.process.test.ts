@@ -51,4 +51,6 @@ const remembered: readonly PlanOptions[] = [
   { seed: 660_901, electorate: 'elastic', nodes: 40 },
 ]
 
-test.each(remembered)('a seed that once broke a law breaks none: $seed', expectNoLawBroken)
+test.each(remembered)('a seed that once broke a law breaks none: $seed', (options) => {
+  expectNoLawBroken({ joining: 'invitation', ...options })
+})

@@ -15,6 +15,8 @@ export interface CoreUnderTest {
   readonly isArbiter: typeof isArbiter
 }
 
+export type OlderCore = CoreUnderTest & Codec
+
 export interface SimulationOptions extends PlaceOptions {
   readonly seed: number
   /** Times of the cores; `loopback` when left out. */
@@ -45,7 +47,7 @@ export interface SimulationOptions extends PlaceOptions {
   readonly laws?: readonly LawFamily[]
   readonly core?: CoreUnderTest
   /** The last release's core. Every root runs it until one with its name has started with `isUpgraded`. */
-  readonly older?: CoreUnderTest & Codec
+  readonly older?: OlderCore
 }
 
 /** How a root starts. */

@@ -4,6 +4,7 @@ import type { SimulatedActor } from './actor.ts'
 import { partition } from './faults/network-faults.ts'
 import { cut } from './network.ts'
 import type { Disturbance } from './network.ts'
+import type { Joining } from './places.ts'
 import { makePlan } from './plan.ts'
 import { seeded } from './rng.ts'
 import { settledBreaches } from './settled.ts'
@@ -47,8 +48,8 @@ describe('a simulated mesh', () => {
   const settling = 10_000
 
   /** A mesh at peace: so many roots, each with one child. */
-  function settled(roots: number): Simulation {
-    const simulation = new Simulation({ seed: 7 })
+  function settled(roots: number, joining: Joining = 'invitation'): Simulation {
+    const simulation = new Simulation({ seed: 7, joining })
     for (let index = 0; index < roots; index++) {
       const root = simulation.startRoot(`r${index}`)
       simulation.startChild(`r${index}.child`, root)
@@ -98,7 +99,7 @@ describe('a simulated mesh', () => {
   })
 
   test.each([16, 40])('of %i roots, one that receives no gossip learns of a kill within a second', (roots) => {
-    const simulation = settled(roots)
+    const simulation = settled(roots, 'machine')
     const [deaf, ...others] = simulation.roots()
     const victim = others.find(
       ({ id, core }) => deaf?.links.has(id) === false && core.election.leadership === undefined,
@@ -112,8 +113,8 @@ describe('a simulated mesh', () => {
     expect(timeUntil(simulation, () => deaf.core.registry.get(victim.id) === undefined)).toBeLessThan(1_000)
   })
 
-  test.each([2, 3, 8, 16])('of %i roots, a new arbiter is known everywhere within 1.2 s of a kill', (roots) => {
-    const simulation = settled(roots)
+  test.each([2, 3, 8, 16])('of %i roots on one machine, all know a new arbiter within 1.2 s of a kill', (roots) => {
+    const simulation = settled(roots, 'machine')
     const victim = simulation.roots().find(({ core }) => core.election.leadership !== undefined)
     if (victim === undefined) throw new Error('no arbiter')
     simulation.crash(victim)
@@ -145,7 +146,7 @@ describe('a simulated mesh', () => {
     }
     simulation.clock.runUntil(simulation.now + 10_000)
     const rulers = () => simulation.roots().filter(({ core }) => core.election.leadership !== undefined).length
-    expect(rulers()).toBe(2)
+    expect(rulers()).toBe(1)
     mend?.()
     expect(timeUntil(simulation, () => settledBreaches(simulation).length === 0)).toBeLessThan(20_000)
   })
@@ -187,7 +188,7 @@ describe('a simulated mesh', () => {
     expect(timeUntil(simulation, () => settledBreaches(simulation).length === 0)).toBeLessThan(5_000)
   })
 
-  test('sends only probes, committee heartbeats and occasional digests when idle', () => {
+  test('sends only probes, the arbiter’s heartbeats and occasional digests when idle', () => {
     const simulation = settled(12)
     const before = simulation.messages
     simulation.clock.runUntil(simulation.now + 60_000)

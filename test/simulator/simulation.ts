@@ -438,7 +438,8 @@ export class Simulation implements World {
     const address = takesPort ? place.address : `${addressOf(id, this.lives)}${isRelayed ? '/p2p-circuit' : ''}`
     const { join } = this.places
     // A further program of a machine that is in the mesh may do without the option.
-    const isPlain = !takesPort && this.disks.read(place)?.roll?.isNamed === true && (hashText(name) & 64) === 0
+    const isPlain =
+      place.isNamed && !takesPort && this.disks.read(place)?.roll?.isNamed === true && (hashText(name) & 64) === 0
     const core = this.#coreOf(isOlder).createCore({
       profile: start.profile === undefined ? this.#profileOf(name) : profiles[start.profile],
       quorum: this.quorum,

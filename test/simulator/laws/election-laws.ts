@@ -1,5 +1,6 @@
 import { arbiterOf } from '../../../discovery/core/election/follow-leader.ts'
-import { isSameRoll, MAX_SEATS } from '../../../discovery/core/state/roll.ts'
+import { hasSeat, isNewer, isSameRoll, MAX_SEATS } from '../../../discovery/core/state/roll.ts'
+import type { Roll } from '../../../discovery/core/state/roll.ts'
 import { compareLeaderClaims } from '../../../discovery/core/state/token.ts'
 import type { LeaderClaim, Token } from '../../../discovery/core/state/token.ts'
 import { endpointsOf } from '../../../node/network/connections/multiaddrs.ts'
@@ -13,6 +14,7 @@ export const electionLaws: LawFamily = (world) => [
   tokenNeverFalls(),
   oneVoteATerm(),
   oneRules(world),
+  foundersStore(world),
   oneArbiterInPeace(),
   fullRollInPeace(),
 ]
@@ -68,8 +70,8 @@ function oneVoteATerm(): Law {
       // A candidate's own vote counts once it has won. A lone founding ends with its root, and so does its vote.
       const { leadership, hasCommittee } = actor.core.election
       if (leadership === undefined || actor.isOlder) return
-      const hasSeat = !hasCommittee && leadership.roll.isLone !== true
-      vote(hasSeat ? actor.core.seat!.id : actor.index, leadership.token.term, actor.id)
+      const isSeated = !hasCommittee && leadership.roll.isLone !== true
+      vote(isSeated ? actor.core.seat!.id : actor.index, leadership.token.term, actor.id)
     },
   }
 
@@ -97,6 +99,26 @@ function oneRules(world: World): Law {
     },
     onEnd(actor) {
       ruling.delete(actor)
+    },
+  }
+}
+
+/** A founder that lacks the roll would say yes to the next founding. */
+function foundersStore(world: World): Law {
+  const title = 'a founding ends only when every founder has stored it'
+  const foundings = new WeakMap<object, Roll>()
+  return {
+    title,
+    onStep({ actor }) {
+      const { leadership } = actor.core.election
+      if (leadership === undefined || actor.isOlder) return
+      const founding = foundings.get(leadership)
+      if (leadership.roll.isFounding === true) foundings.set(leadership, leadership.roll)
+      else if (founding !== undefined) {
+        foundings.delete(leadership)
+        const behind = world.disks.seats.find(({ id, roll }) => hasSeat(founding, id) && isNewer(founding, roll))
+        if (behind !== undefined) throw new Broken(title, `${behind.id} lacks the founding of ${actor.id}`)
+      }
     },
   }
 }

@@ -1,5 +1,6 @@
 import type { Effect } from '../../../discovery/core/state/effect.ts'
 import type { Input } from '../../../discovery/core/state/input.ts'
+import type { StoredSeat } from '../../../discovery/core/state/seat-state.ts'
 import type { SimulatedActor } from '../actor.ts'
 
 /** One step of one core, as it was taken. */
@@ -23,6 +24,8 @@ export interface World {
   readonly quietSince: number
   /** How many lives were started so far. */
   readonly lives: number
+  /** What the machines have stored. */
+  readonly disks: { readonly seats: readonly StoredSeat[] }
   running(): readonly SimulatedActor[]
   get(id: string): SimulatedActor | undefined
 }

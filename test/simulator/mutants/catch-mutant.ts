@@ -2,7 +2,7 @@ import { makePlan } from '../plan.ts'
 import { runPlan } from '../run-plan.ts'
 import { Broken } from '../laws/law.ts'
 import { loadMutant } from './load-mutant.ts'
-import type { KnownMutation } from './mutations.ts'
+import type { KnownMutation } from './known-mutation.ts'
 import type { CoreUnderTest } from '../simulation-options.ts'
 
 /** How a rule that is off was noticed. */
@@ -46,7 +46,10 @@ function breachOf(
   core?: CoreUnderTest,
 ): Pick<Catch, 'law' | 'breach'> | undefined {
   if (scenario === undefined) {
-    const { law, breaches } = runPlan(makePlan({ ...plan, seed }), core === undefined ? {} : { core })
+    const { law, breaches } = runPlan(
+      makePlan({ joining: 'invitation', ...plan, seed }),
+      core === undefined ? {} : { core },
+    )
     return law === undefined ? undefined : { law, breach: breaches[0] ?? '' }
   }
   try {

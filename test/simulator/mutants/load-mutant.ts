@@ -12,6 +12,8 @@ export interface Mutation {
   /** The text that makes the rule; it must stand in the file exactly once. */
   readonly find: string
   readonly replace: string
+  /** A second place in the same file, where the rule is kept twice. */
+  readonly also?: Pick<Mutation, 'find' | 'replace'>
 }
 
 const core = new URL('../../../discovery/core/', import.meta.url)
@@ -39,9 +41,10 @@ export async function loadMutant(...changes: readonly Mutation[]): Promise<CoreU
 }
 
 /** The text of a core file with a rule turned off. */
-function mutate(source: string, { rule, file, find, replace }: Mutation): string {
+function mutate(source: string, { rule, file, find, replace, also }: Mutation): string {
   const parts = source.split(find)
-  if (parts.length === 2) return parts.join(replace)
+  if (parts.length === 2)
+    return also === undefined ? parts.join(replace) : mutate(parts.join(replace), { rule, file, ...also })
   throw new Error(
     `the rule "${rule}" does not stand once in discovery/core/${file}, but ${parts.length - 1} times: ${find}. Where it has moved or is written otherwise now, say so in test/simulator/mutants/mutations.ts`,
   )

@@ -1,10 +1,9 @@
-import type { PlanOptions } from '../plan.ts'
-import type { Mutation } from './load-mutant.ts'
+import type { KnownMutation } from './known-mutation.ts'
+import { rollMutations } from './roll-mutations.ts'
 import {
   accusedSurvivor,
   backAgain,
   briefArbiter,
-  committeeGrows,
   cutOffTogether,
   exitBeforeRecord,
   heardNobody,
@@ -17,17 +16,6 @@ import {
   shorterVoters,
   sleptOverIt,
 } from './scenarios.ts'
-import type { Scenario } from './scenarios.ts'
-
-/** A rule, how to turn it off, and a plan whose seeds notice. */
-export interface KnownMutation extends Mutation {
-  /** What is run with it; all faults of liveness mode in an elastic mesh when left out. */
-  readonly plan?: Omit<PlanOptions, 'seed'>
-  /** A run made for this rule, instead of a plan. */
-  readonly scenario?: Scenario
-  /** The first seed that notices; undefined where the core has changed since, so that a search has to find one anew. */
-  readonly seed: number | undefined
-}
 
 const quorum = {
   electorate: 'quorum',
@@ -38,13 +26,6 @@ const leases = {
   mode: 'safety',
   nodes: 5,
   faults: ['slowPlace', 'slowPlace', 'muteArbiter', 'pausedArbiter'],
-} as const
-const disks = {
-  electorate: 'quorum',
-  mode: 'safety',
-  nodes: 3,
-  faults: ['partition', 'partition', 'diskLost'],
-  disturbed: 90_000,
 } as const
 const firewalls = {
   mode: 'safety',
@@ -57,36 +38,30 @@ const firewalls = {
  * simulator does not miss when it is off, is not tested.
  */
 export const mutations: readonly KnownMutation[] = [
+  ...rollMutations,
   // elections
   {
     rule: 'a vote is kept before it is given',
     file: 'election/voter.ts',
-    find: 'if (elector === undefined || isKept) answer',
-    replace: 'if (true) answer',
+    find: 'seat.turn === 0 || isVoteStored(state)',
+    replace: 'true',
     plan: quorum,
     seed: 28,
   },
   {
     rule: 'an elector that starts again knows what it voted',
-    file: 'election/elector-roll.ts',
-    find: 'const { roll, settled, term, candidate } = votes',
-    replace: 'const { roll, settled } = votes; const [term, candidate] = [0, null]',
+    file: 'election/seat.ts',
+    find: 'election.term = Math.max(election.term, stored.term)',
+    replace: '',
+    also: { find: 'stored.term > (election.voted?.term ?? 0)', replace: 'false' },
     plan: quorum,
     seed: 28,
   },
   {
-    rule: 'an elector without votes asks all others before it votes',
-    file: 'election/elector-roll.ts',
-    find: 'if (!agrees(elector, other, roll)) return',
-    replace: '',
-    plan: disks,
-    seed: 0,
-  },
-  {
     rule: 'one vote a term',
     file: 'election/voter.ts',
-    find: 'const fresh = again ||',
-    replace: 'const fresh = true || again ||',
+    find: '(again || term > (voted?.term ?? 0)) && ',
+    replace: '',
     plan: {
       mode: 'safety',
       nodes: 5,
@@ -95,16 +70,8 @@ export const mutations: readonly KnownMutation[] = [
     seed: 1,
   },
   {
-    rule: 'who finds out whether it was cut off does not elect itself meanwhile',
-    file: 'election/election.ts',
-    find: 'return sample !== undefined && elector === undefined',
-    replace: 'return false',
-    plan: { faults: ['slowPlace', 'muteArbiter', 'powerLoss', 'partition', 'weather'], warm: true },
-    seed: undefined,
-  },
-  {
     rule: 'a promise to one arbiter binds against another',
-    file: 'state/electorate.ts',
+    file: 'state/promises.ts',
     find: 'return step.now < boundUntil(step, candidate)',
     replace: 'return boundUntil(step, candidate) === Infinity',
     seed: 0,
@@ -126,37 +93,37 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'the lease counts from the sending of a beat',
     file: 'election/leadership.ts',
-    find: 'const latest = Math.max(sentAt, leadership.acked.get(member)?.sentAt ?? sentAt)',
-    replace: 'const latest = step.now',
+    find: '{ sentAt, profile: profileWith(state, id), stored }',
+    replace: '{ sentAt: step.now, profile: profileWith(state, id), stored }',
     plan: leases,
     seed: 0,
   },
   {
     rule: 'the lease needs a majority that acknowledges (CheckQuorum)',
     file: 'election/leadership.ts',
-    find: 'const decisive = ends[majority(leadership.committee.length) - 1] ?? -Infinity',
-    replace: 'const decisive = now + lease',
+    find: ' && isQuorum(roll, (other) => endOf(acked.get(other)) >= end)',
+    replace: '',
     seed: 27,
   },
   {
     rule: 'who stands asks first (PreVote)',
     file: 'election/candidacy.ts',
-    find: 'if (granted.size >= needed) {',
-    replace: "if (granted.size >= needed || phase === 'asking') {",
+    find: 'if (!isQuorum(roll, (id) => granted.has(id))) return',
+    replace: "if (!isQuorum(roll, (id) => granted.has(id)) && phase !== 'asking') return",
     seed: 0,
   },
   {
     rule: 'a lower claim is never accepted',
     file: 'election/follow-leader.ts',
-    find: 'if (order <= 0) return',
-    replace: 'if (order === 0) return',
+    find: 'compareLeaderClaims(claim, previous) > 0',
+    replace: 'compareLeaderClaims(claim, previous) !== 0',
     seed: 0,
   },
   {
     rule: 'who has not joined takes no part in elections',
     file: 'state/electorate.ts',
-    find: "own.status === 'up' && state.joined && !state.leaving",
-    replace: "own.status === 'up' && !state.leaving",
+    find: ' && state.joined',
+    replace: '',
     seed: 0,
   },
   // what is known of others
@@ -376,21 +343,12 @@ export const mutations: readonly KnownMutation[] = [
     scenario: exitBeforeRecord,
     seed: 0,
   },
-  // elections while the committee changes
-  {
-    rule: 'a new committee carries the lease when its majority has acknowledged',
-    file: 'election/leadership.ts',
-    find: 'agreed < majority(pending.committee.length) || ',
-    replace: '',
-    scenario: committeeGrows,
-    seed: 0,
-  },
   // claims
   {
     rule: 'a new arbiter grants free names after the leases of the one before',
     file: 'leases/claim-table.ts',
-    find: 'first || complete ? now : now + lease + claimLease',
-    replace: 'now',
+    find: 'openIn: lease + claimLease',
+    replace: 'openIn: 0',
     plan: { electorate: 'quorum', mode: 'safety', nodes: 5, faults: ['crashArbiter', 'restart', 'pauses'] },
     seed: 16,
   },
@@ -425,10 +383,10 @@ export const mutations: readonly KnownMutation[] = [
     seed: 0,
   },
   {
-    rule: 'a leaving arbiter that may not know all holders hands nothing over',
+    rule: 'a leaving arbiter hands over the rest of its grace period',
     file: 'leases/claim-table.ts',
-    find: ' || step.now < table.openAt',
-    replace: '',
+    find: 'Math.max(0, table.openAt - step.now)',
+    replace: '0',
     scenario: briefArbiter,
     seed: 0,
   },
@@ -443,9 +401,9 @@ export const mutations: readonly KnownMutation[] = [
   // firewalls and mixed profiles
   {
     rule: 'a verdict does not void a promise',
-    file: 'state/electorate.ts',
-    find: 'state.exitedRoots.get(peerId) === end.inc && ',
-    replace: '',
+    file: 'state/promises.ts',
+    find: "end?.state === 'left' && ",
+    replace: 'end !== undefined && ',
     plan: firewalls,
     seed: 4,
   },
@@ -478,8 +436,8 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'an acknowledgement counts with the shorter profile',
     file: 'election/leadership.ts',
-    find: 'return endOf(ack.sentAt, ack.profile)',
-    replace: 'return endOf(ack.sentAt, state.profile)',
+    find: 'ack.sentAt + ack.profile.lease',
+    replace: 'ack.sentAt + step.state.profile.lease',
     scenario: shorterVoters,
     seed: 0,
   },

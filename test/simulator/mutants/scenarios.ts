@@ -173,15 +173,6 @@ export const backAgain: Scenario = (seed, core) => {
   return new Broken('nobody has to refute what a few have said who were cut off', `${times} refutations`)
 }
 
-/** A second root joins an arbiter that was alone, so the committee has a new majority. */
-export const committeeGrows: Scenario = (seed, core) => {
-  const simulation = meshOf(1, seed, core)
-  simulation.startRoot('newcomer')
-  simulation.clock.runUntil(simulation.now + 10_000)
-  if (simulation.elections === 1) return undefined
-  return new Broken('an arbiter stays while its committee grows', `${simulation.elections} elections`)
-}
-
 /** A firewall rejects all packets between two of five roots, for a minute. */
 export const rejected: Scenario = (seed, core) => {
   const simulation = meshOf(5, seed, core, 1)

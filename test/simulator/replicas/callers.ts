@@ -13,7 +13,8 @@ export interface CallersOptions {
   readonly seed: number
   readonly replicas: number
   readonly profile?: ProfileName
-  readonly mixed?: boolean
+  /** With this, each side of a split gets an arbiter, and only the votes keep the work from running twice. */
+  readonly resetAfterMs?: number
   readonly core?: CoreUnderTest | undefined
 }
 
@@ -35,14 +36,13 @@ export class Callers {
     this.#replicas = replicas
     const laws = [(): Law[] => [this.#law()]]
     const core = options.core === undefined ? {} : { core: options.core }
-    const { seed, mixed } = options
+    const { seed, resetAfterMs } = options
     this.simulation = new Simulation({
       seed,
-      mixed,
       profile,
       network: 'lan',
       skew: 'hours',
-      resetAfterMs: 0,
+      resetAfterMs,
       seeds: 3,
       laws,
       ...core,

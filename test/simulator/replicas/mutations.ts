@@ -1,4 +1,4 @@
-import type { KnownMutation } from '../mutants/mutations.ts'
+import type { KnownMutation } from '../mutants/known-mutation.ts'
 import { randomReplicas } from './play.ts'
 import { orderlyRollout, outdatedCandidate, splitAndHealed } from './scenarios.ts'
 

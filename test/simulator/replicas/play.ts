@@ -27,7 +27,7 @@ const OTHER_FAULTS = [
 export const randomReplicas: Scenario = (seed, core) => {
   const rng = seeded(seed ^ 0x7e91)
   const replicas = pick(rng, [2, 3, 3, 3, 3, 4, 5, 5])!
-  const callers = new Callers({ seed, replicas, core })
+  const callers = new Callers({ seed, replicas, core, resetAfterMs: 0 })
   const game = new Game(callers, rng)
   for (let hosts = wholeBetween(rng, 0, 2); hosts > 0; hosts--) callers.startRoot()
   for (let started = 0; started < replicas; started++) game.startCaller(0)

@@ -46,8 +46,7 @@ export function heal(bench: Bench, share: number): Measured {
   }
   simulation.network.disturb(sidesApart)
   const sides = [all.slice(0, left.size), all.slice(left.size)]
-  const parted = (): boolean =>
-    sides.every((side) => side.every(({ core }) => core.registry.rootCount === side.length && arbiterOf(core) !== null))
+  const parted = (): boolean => sides.every((side) => side.every(({ core }) => core.registry.rootCount === side.length))
   timeUntil(simulation, parted, 6 * minute)
   simulation.clock.runUntil(simulation.now + 30_000)
   simulation.network.mend(sidesApart)

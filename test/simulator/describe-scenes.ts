@@ -1,0 +1,16 @@
+import { describe, expect, test } from 'vitest'
+import { rollMutations } from './mutants/roll-mutations.ts'
+import { PAUSE_SCENES, pauseOf } from './pause-scenes.ts'
+
+/** Defines a test of every scripted scene, for each seed. */
+export function describeScenes(seeds: readonly number[]): void {
+  describe.each(seeds)('seed %i', (seed) => {
+    test.each(PAUSE_SCENES)('the work pauses for at most $withinMs ms: $what', (scene) => {
+      expect(pauseOf(scene, seed)).toBeLessThanOrEqual(scene.withinMs)
+    })
+
+    test.each(rollMutations)('no law breaks where it matters that $rule', ({ scenario }) => {
+      expect(scenario!(seed, undefined)).toBeUndefined()
+    })
+  })
+}

@@ -1,0 +1,4 @@
+import { searchSeeds } from '../support/seeds.ts'
+import { describeScenes } from './describe-scenes.ts'
+
+describeScenes(searchSeeds(40))
