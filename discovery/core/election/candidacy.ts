@@ -12,6 +12,9 @@ import { isComplete, mayFound, planFounding } from './founding.ts'
 import { beginLeadership } from './leadership.ts'
 import { holdsSeat, isVoteStored } from './seat.ts'
 
+/** The rounds for which a candidate waits for a disk. One that hangs must not bind the voters for good. @limit Internal */
+const MAX_BALLOT_ROUNDS = 40
+
 /** Starts a candidacy with a PreVote round. */
 export function startPreVote(step: Step, { kind, roll }: Electorate): void {
   const { state, now } = step
@@ -57,7 +60,8 @@ export function onBallotTimer(step: Step): void {
   const { candidacy } = election
   if (candidacy === undefined) return
   const isSlow = candidacy.isWriting || seat?.writing !== undefined || !isRoundFresh(step, candidacy)
-  if (candidacy.phase === 'asking' || !isSlow || isBound(step)) return giveUp(step, candidacy)
+  const mayRepeat = candidacy.phase === 'standing' && candidacy.round < MAX_BALLOT_ROUNDS
+  if (!mayRepeat || !isSlow || isBound(step)) return giveUp(step, candidacy)
   candidacy.round++
   beginRound(step, candidacy)
 }

@@ -49,7 +49,8 @@ export function onSeatFound(step: Step, found: FoundSeat | undefined): void {
 function inheritVotes({ state, now }: Step, seat: SeatState, { stored, holder, hasEnded }: FoundSeat): void {
   const { election } = state
   const { boundTo } = stored
-  if (stored.term > (election.voted?.term ?? 0)) election.voted = { term: stored.term, candidate: '', inc: 0 }
+  // The seat's vote replaces one of the same term that this root gave without it.
+  if (stored.term >= (election.voted?.term ?? 1)) election.voted = { term: stored.term, candidate: '', inc: 0 }
   seat.boundTo = election.leadership?.token
   if (boundTo === undefined || (hasEnded === true && boundTo.peerId === holder)) return
   const { lease } = longerProfile(state.profile, profileNamed(state, boundTo.profile))
@@ -97,12 +98,13 @@ export function reviewAdvert(state: CoreState): boolean {
   return true
 }
 
-/** Whether the file has this root's last vote and the receiver of its last promise. */
-export function isVoteStored({ seat, election }: CoreState): boolean {
+/** Whether the file has this root's last vote and the receiver and the length of its last promise. */
+export function isVoteStored({ seat, election, profile }: CoreState): boolean {
   if (seat?.isHeld === undefined) return true
   const { stored, boundTo = stored.boundTo } = seat
   const isSameReceiver = boundTo?.peerId === stored.boundTo?.peerId && boundTo?.inc === stored.boundTo?.inc
-  return isSameReceiver && stored.term >= (election.voted?.term ?? 0)
+  const isSameLength = seat.boundTo === undefined || stored.boundTo?.profile === profile.name
+  return isSameReceiver && isSameLength && stored.term >= (election.voted?.term ?? 0)
 }
 
 export function storedRoll({ seat, election }: CoreState): Roll | undefined {

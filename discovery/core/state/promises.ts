@@ -5,8 +5,10 @@ import type { CoreState, Step } from './state.ts'
 export function promiseTo({ state, now }: Step, { peerId, inc }: Incarnation, term: number): void {
   const { election, seat, profile } = state
   for (const [other, { until }] of election.promises) if (now >= until) election.promises.delete(other)
-  const until = Math.max(now + profile.lease, election.promises.get(peerId)?.until ?? 0)
-  election.promises.set(peerId, { inc, term, until })
+  // A heartbeat may follow a vote for its sender's next term.
+  const last = election.promises.get(peerId) ?? { term, until: 0 }
+  const until = Math.max(now + profile.lease, last.until)
+  election.promises.set(peerId, { inc, term: Math.max(term, last.term), until })
   if (seat !== undefined) seat.boundTo = { peerId, inc }
 }
 

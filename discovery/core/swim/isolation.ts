@@ -48,6 +48,7 @@ export function reviewSample(step: Step): boolean {
   const isBack = sample.balance > sample.open.size
   if (!isBack && -sample.balance < sample.open.size) return false
   state.sample = undefined
+  step.review = true
   for (const link of links.values()) if (link.ahead === 'unsettled') link.ahead = 'settled'
   if (!isBack || !hasLostMostRoots(state)) return true
   counters.returns++
