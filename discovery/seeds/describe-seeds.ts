@@ -36,13 +36,25 @@ export function seedsNow(
   ageMs: number,
 ): Seeds {
   const start = seedsAtStart(join)
-  const resolved = join.places.map((place) => ownersAt(state, place, foundAt(place) ?? []))
+  const resolved = join.places.map((place) => ownersAt(state, place, withoutDoubles(place, foundAt(place) ?? [])))
   const hasSeveral = (found: Found): boolean => new Set(found.flatMap(({ peerId }) => peerId ?? [])).size > 1
   return {
     addresses: [...start.addresses.slice(0, join.hints.length), ...resolved.flat()],
     nameAll: start.nameAll || resolved.some(hasSeveral),
     mayBeLate: start.mayBeLate && ageMs < 2 * DNS_CACHE_MS,
   }
+}
+
+/**
+ * Leaves out the addresses that repeat others. A WebSocket is also dialled by its name. A name that lists this machine in
+ * both IP families lists every machine twice, and roots may listen in only one of them.
+ */
+function withoutDoubles(place: string, found: Found): Found {
+  const familyOf = ({ address }: Found[number]): string => address.split('/')[1]!
+  const local = found.filter(({ address }) => isLocal(address))
+  const used = new Set(local.filter(({ peerId }) => peerId !== undefined).map(familyOf))
+  const unused = local.map(familyOf).filter((family) => used.size > 0 && !used.has(family))
+  return found.filter((one) => !unused.includes(familyOf(one)) && (one.address !== place || found.length === 1))
 }
 
 /** Keeps only answers of roots that have an address themselves. A load balancer must not stand in for a machine. */

@@ -49,9 +49,9 @@ export async function identifySeed(
   return await withLoopTimeout(timeoutMs, identify, { signal })
 }
 
-/** Whether an address is one of this machine's. */
+/** Whether an address is one of this machine's. Debian gives the host's name 127.0.1.1, which no interface lists. */
 export function isLocal(address: string): boolean {
-  return localInterfaces().has(ipOf(address) ?? '')
+  return address.startsWith('/ip4/127.') || localInterfaces().has(ipOf(address) ?? '')
 }
 
 /** Whether a failed dial shows that no root of the mesh is at an address. Silence does not. */
