@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import {
+  clearTemporaryFiles,
   codeOf,
   isDenied,
   namesIn,
@@ -119,8 +120,10 @@ class MachineSeat implements SeatFile {
     const own = Number(turn) + 1
     if ((await unlessMissing(renameOver(folder, this.#folder(own)).then(() => true))) === undefined) return undefined
     this.#turn = own
+    const taken = this.#folder(own)
+    await clearTemporaryFiles(taken, await namesIn(taken))
     // The former holder may have written until the rename.
-    return { stored: (await readSeat(this.#folder(own))) ?? (await this.#replace()), turn: own, holder, hasEnded }
+    return { stored: (await readSeat(taken)) ?? (await this.#replace()), turn: own, holder, hasEnded }
   }
 
   /** The seat appears with its file, or not at all. */
