@@ -10,11 +10,13 @@ import type { CoreLimits } from '../../../discovery/core/registry/limits.ts'
 import { encodeMessage } from '../../../discovery/core/state/messages.ts'
 import { parseMessage } from '../../../discovery/core/state/parse-message.ts'
 import { Registry } from '../../../discovery/core/registry/registry.ts'
-import { createCore } from '../../../discovery/core/state/state.ts'
+import { seatInMemory } from '../../../discovery/core/state/seat-state.ts'
+import { type CoreState, createCore } from '../../../discovery/core/state/state.ts'
 import { compareGenerations } from '../../../discovery/core/registry/version.ts'
 import type { Generation } from '../../../discovery/core/registry/version.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
 import type { ActorRecord } from '../../../discovery/records/record.ts'
+import { PROTOCOL } from '../../../node/system/release-floor.ts'
 import { fuzz } from '../../rpc/fixtures/fuzz.ts'
 import type { RandomSource } from '../../rpc/fixtures/random.ts'
 import { seal, unseal } from '../../simulator/actor.ts'
@@ -28,7 +30,7 @@ const profile = profiles.loopback
 
 /** A core, what it was fed and what it must not forget. */
 class Victim {
-  readonly state = createCore({ profile, limits })
+  readonly state: CoreState
   now = 1_000
   own: ActorRecord
   /** Every record that anybody signed. */
@@ -39,9 +41,17 @@ class Victim {
 
   constructor(random: RandomSource, child: boolean) {
     this.#random = random
+    this.state = createCore({ profile, limits, seat: child ? undefined : seatInMemory(SELF) })
     const above = child ? { parent: IDS[0]!, root: IDS[0]! } : { root: SELF }
     const version = { inc: 1_000, rev: 0, seq: 0 }
-    this.own = { ...hostileRecord(random, SELF), parent: undefined!, ...above, ...version, status: 'up' }
+    this.own = {
+      ...hostileRecord(random, SELF),
+      parent: undefined!,
+      ...above,
+      ...version,
+      ...this.#seat(),
+      status: 'up',
+    }
     if (!child) delete (this.own as { parent?: string }).parent
     this.give({ type: 'start', own: this.#sign(this.own), expectPeers: random.chance(0.5) })
   }
@@ -54,7 +64,7 @@ class Victim {
     for (const effect of effects) {
       if (effect.type !== 'sign') continue
       const { inc, rev, seq, status } = effect
-      this.own = { ...this.own, inc, rev, seq, status }
+      this.own = { ...this.own, inc, rev, seq, status, ...this.#seat() }
       this.give({ type: 'own', own: this.#sign(this.own) })
     }
   }
@@ -84,6 +94,10 @@ class Victim {
       const { peerId, parent } = fact.known.record
       if (parent === undefined && this.state.registry.tombstone(peerId)?.state === 'dead') this.over.delete(peerId)
     }
+  }
+
+  #seat(): Partial<ActorRecord> {
+    return { protocol: PROTOCOL, ...(this.state.seat && { seat: this.state.seat.advert }) }
   }
 
   #sign(record: ActorRecord): VerifiedRecord {

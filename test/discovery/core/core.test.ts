@@ -515,7 +515,7 @@ describe('the end of an actor', () => {
     const core = root()
     core.meet('y')
     core.meet('z')
-    const effects = core.give({ type: 'leave' })
+    const effects = core.give({ type: 'leave', isUrgent: true })
     expect(sent(effects, 'facts').map(({ to }) => to)).toEqual(['y', 'z'])
     expect(events(effects).at(-1)).toEqual({ type: 'left' })
     expect(core.state.registry.get('m')).toBeUndefined()

@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { arbiterOf } from '../../../discovery/core/election/follow-leader.ts'
 import { holds } from '../../../discovery/core/leases/claims.ts'
-import { compareTokens } from '../../../discovery/core/state/token.ts'
 import { type ProfileName, profiles } from '../../../discovery/records/profile.ts'
 import type { SimulatedActor } from '../../simulator/actor.ts'
 import { cut, type NetworkClass } from '../../simulator/network.ts'
@@ -49,7 +48,7 @@ function arbiterAmong(roots: readonly SimulatedActor[]): SimulatedActor | undefi
 }
 
 describe.each(Object.values(profiles))('with profile $name', ({ name, lease, claimLease, suspicion }) => {
-  test('an elastic mesh replaces a hung arbiter within two leases while most of its committee runs', () => {
+  test('a hung arbiter is replaced within two leases while most electors run', () => {
     const { simulation, roots, arbiter, timeUntil } = settled(7, name)
     const hung = [arbiter, roots.find((root) => root !== arbiter)!]
     for (const root of hung) simulation.pause(root, 600_000)
@@ -60,10 +59,16 @@ describe.each(Object.values(profiles))('with profile $name', ({ name, lease, cla
   test.each([
     [1, 2],
     [3, 7],
-  ])('an elastic mesh whose %i oldest of %i roots hang elects once they are declared dead', (lost, count) => {
-    const { simulation, roots, timeUntil } = settled(count, name)
-    for (const root of roots.slice(0, lost)) simulation.pause(root, 600_000)
-    expect(timeUntil(() => arbiterAmong(roots.slice(lost)) !== undefined)).toBeLessThan(suspicion.max + lease)
+  ])('nobody is elected while %i electors, a majority, hang among %i roots, until they wake', (lost, count) => {
+    const { simulation, roots, arbiter, pass, timeUntil } = settled(count, name)
+    const electors = arbiter.core.election.roll!.seats.map(({ id }) => roots.find(({ core }) => core.seat?.id === id)!)
+    const hung = [...new Set([arbiter, ...electors])].slice(0, lost)
+    const others = roots.filter((root) => !hung.includes(root))
+    for (const root of hung) simulation.pause(root, 600_000)
+    pass(2 * (suspicion.max + lease))
+    expect(others.map(({ core }) => core.arbiter)).toEqual(others.map(() => null))
+    for (const root of hung) simulation.resume(root)
+    expect(timeUntil(() => arbiterAmong(roots) !== undefined)).toBeLessThan(suspicion.max + lease)
   })
 
   test('a minority of declared electors loses its claims within an arbiter lease and a claim lease, and grants no more', () => {
@@ -80,7 +85,7 @@ describe.each(Object.values(profiles))('with profile $name', ({ name, lease, cla
   })
 })
 
-test('electors that were stopped for an arbiter lease and a claim lease may return with a shorter profile', () => {
+test('electors that return at once with a shorter profile wait out the claims of the longer one', () => {
   const { simulation, roots, arbiter, pass, claim, isHeld, isolate, timeUntil } = settled(4, 'wan', 3, 'lan')
   const { lease, claimLease } = profiles.wan
   const holder = roots[3]!
@@ -91,79 +96,38 @@ test('electors that were stopped for an arbiter lease and a claim lease may retu
   timeUntil(() => leaseUntil() !== before)
   for (const root of stopped) simulation.crash(root)
   isolate([arbiter, holder])
-  const stoppedAt = simulation.now
   pass(lease - 1_000)
   claim(holder)
   pass(1_000)
   expect(isHeld(holder)).toBe(true)
 
-  pass(stoppedAt + lease + claimLease - simulation.now)
   const heir = simulation.startRoot(stopped[0]!.id, { profile: 'loopback', peers: [] })
   simulation.startRoot(stopped[1]!.id, { profile: 'loopback', peers: [{ peerId: heir.id, addrs: [heir.address] }] })
   claim(heir)
-  expect(timeUntil(() => isHeld(heir))).toBeLessThan(claimLease)
+  // The stored promise, and then the grace period.
+  expect(timeUntil(() => isHeld(heir))).toBeLessThan(3 * lease + claimLease)
   expect(isHeld(holder)).toBe(false)
 })
 
-describe('when a partition of an elastic mesh heals', () => {
-  const { lease } = profiles.loopback
-
-  /** Splits a mesh until each side has an arbiter and has dropped the other side. */
-  function parted(count: number, first: number) {
-    const mesh = settled(count, 'loopback')
-    const sides = [mesh.roots.slice(0, first), mesh.roots.slice(first)] as const
-    const mend = mesh.isolate(sides[1])
-    mesh.timeUntil(() => sides.every((side) => side.every(({ core }) => core.registry.rootCount === side.length)))
-    mesh.pass(10 * lease)
-    return { ...mesh, sides, mend }
+test('when a partition heals, no root loses sight of a live root of its own side', () => {
+  const { roots, isolate, timeUntil, pass } = settled(10, 'loopback')
+  const sides = [roots.slice(0, 4), roots.slice(4)] as const
+  const mend = isolate(sides[1])
+  timeUntil(() => sides.every((side) => side.every(({ core }) => core.registry.rootCount === side.length)))
+  pass(10 * profiles.loopback.lease)
+  const verdicts = (): number[] => roots.map(({ core }) => core.counters.verdicts)
+  const before = verdicts()
+  mend()
+  const missed = new Set<string>()
+  for (let ms = 0; ms < 20_000; ms += 5) {
+    for (const side of sides)
+      for (const { id, core } of side)
+        for (const other of side) if (core.registry.get(other.id) === undefined) missed.add(`${id} ${other.id}`)
+    pass(5)
   }
-
-  test('no root loses sight of a live root of its own side', () => {
-    const { roots, sides, mend, pass } = parted(10, 4)
-    const verdicts = (): number[] => roots.map(({ core }) => core.counters.verdicts)
-    const before = verdicts()
-    mend()
-    const missed = new Set<string>()
-    for (let ms = 0; ms < 20_000; ms += 5) {
-      for (const side of sides)
-        for (const { id, core } of side)
-          for (const other of side) if (core.registry.get(other.id) === undefined) missed.add(`${id} ${other.id}`)
-      pass(5)
-    }
-    expect([...missed]).toEqual([])
-    expect(verdicts()).toEqual(before)
-    expect(roots.map(({ core }) => core.registry.rootCount)).toEqual(roots.map(() => 10))
-  })
-
-  test('the higher token stays if the sides are equal', () => {
-    const { roots, sides, mend, pass } = parted(4, 2)
-    const [, higher] = sides.map((side) => arbiterOf(side[0]!.core)!).toSorted(compareTokens)
-    mend()
-    pass(20_000)
-    expect(arbiterAmong(roots)?.id).toBe(higher!.peerId)
-  })
-
-  test('an arbiter that is not among the five oldest roots steps down, although its side is larger', () => {
-    const { roots, sides, mend, pass } = parted(11, 5)
-    expect(arbiterAmong(sides[1])).toBeDefined()
-    mend()
-    pass(20_000)
-    expect(sides[0].map(({ id }) => id)).toContain(arbiterAmong(roots)?.id)
-  })
-
-  test('roots that have just joined a side do not count for it', () => {
-    const { simulation, sides, mend, pass } = parted(8, 5)
-    const [large, small] = sides
-    const keeper = arbiterAmong(large)!
-    const { place, id, address } = small[0]!
-    for (let index = 0; index < 4; index++)
-      simulation.startRoot(`late${index}`, { place, peers: [{ peerId: id, addrs: [address] }] })
-    pass(lease / 2)
-    expect(small[0]!.core.registry.rootCount).toBe(7)
-    mend()
-    pass(20_000)
-    expect(arbiterAmong(simulation.roots())?.id).toBe(keeper.id)
-  })
+  expect([...missed]).toEqual([])
+  expect(verdicts()).toEqual(before)
+  expect(roots.map(({ core }) => core.registry.rootCount)).toEqual(roots.map(() => 10))
 })
 
 test('an arbiter that succeeds itself grants a free name at once', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { arbiterOf } from '../../../discovery/core/election/follow-leader.ts'
-import { saysProvisional } from '../../../discovery/core/election/partition-weight.ts'
+import { hasSeat } from '../../../discovery/core/state/roll.ts'
 import type { ProfileName } from '../../../discovery/records/profile.ts'
 import type { SimulatedActor } from '../../simulator/actor.ts'
 import { cut } from '../../simulator/network.ts'
@@ -51,57 +51,31 @@ const rulerOf = (simulation: Simulation): SimulatedActor => {
 
 const termOf = (actor: SimulatedActor): number => arbiterOf(actor.core)?.term ?? 0
 
-describe('two parts of an elastic mesh', () => {
-  /** Eleven roots of which four, the arbiter among them or not, are cut off until both parts have an arbiter. */
-  function parted(withArbiter: boolean) {
+test.each([true, false])(
+  'the part with most electors has the only arbiter, and keeps it on merging (the former in the other part: %s)',
+  (withArbiter) => {
     const simulation = settled(11)
+    const { lease } = simulation.profile
     const ruler = rulerOf(simulation)
     const others = simulation.roots().filter((root) => root !== ruler)
-    const small = withArbiter ? [ruler, ...others.slice(-3)] : others.slice(-4)
-    const large = simulation.roots().filter((root) => !small.includes(root))
-    const mend = split(simulation, small)
-    timeUntil(simulation, () => [small, large].every((part) => part.some((root) => root.id === arbiterIn(part))))
-    simulation.clock.runUntil(simulation.now + 10 * simulation.profile.lease)
-    return { simulation, small, large, mend }
-  }
+    const sits = ({ core }: SimulatedActor): boolean => hasSeat(ruler.core.election.roll, core.seat?.id)
+    const electors = [...(withArbiter ? [ruler] : []), ...others.filter(sits)]
+    // The minority of the electors has most of the roots.
+    const minority = [...electors.slice(0, 2), ...others.filter((root) => !sits(root))]
+    const majority = simulation.roots().filter((root) => !minority.includes(root))
+    const mend = split(simulation, minority)
+    simulation.clock.runUntil(simulation.now + 20 * lease)
+    const keeper = arbiterIn(majority)
+    expect(majority.map(({ id }) => id)).toContain(keeper)
+    expect(minority.map(({ core }) => core.arbiter)).toEqual(minority.map(() => null))
 
-  test('each have an arbiter, and the smaller part’s is marked provisional', () => {
-    const { small, large } = parted(true)
-    expect(small.map(({ core }) => saysProvisional(core))).toEqual(small.map(() => true))
-    expect(large.map(({ core }) => saysProvisional(core))).toEqual(large.map(() => false))
-  })
-
-  test.each([true, false])(
-    'keep the larger part’s arbiter on merging, at a term above both (arbiter in the smaller: %s)',
-    (withArbiter) => {
-      const { simulation, small, large, mend } = parted(withArbiter)
-      // the smaller part has seen more elections
-      for (let times = 0; times < 3; times++) {
-        const ruler = small.find(({ core }) => core.election.leadership !== undefined)
-        if (ruler !== undefined) simulation.pause(ruler, 3 * simulation.profile.lease)
-        simulation.clock.runUntil(simulation.now + 20 * simulation.profile.lease)
-      }
-      timeUntil(simulation, () => small.some((root) => root.id === arbiterIn(small)))
-      const keeper = arbiterIn(large)
-      const before = Math.max(...simulation.roots().map(termOf))
-      expect(Math.max(...small.map(termOf))).toBe(before)
-      const seen = new Set<string | undefined>()
-      mend()
-      const time = timeUntil(simulation, () => {
-        for (const root of large) seen.add(arbiterOf(root.core)?.peerId)
-        return arbiterIn(simulation.roots()) === keeper
-      })
-      expect(time).toBeLessThan(20_000)
-      // none of its followers has changed sides meanwhile
-      expect([...seen]).toEqual([keeper])
-      expect(termOf(rulerOf(simulation))).toBeGreaterThan(before)
-      const { elections } = simulation
-      simulation.clock.runUntil(simulation.now + 20 * simulation.profile.lease)
-      expect(simulation.elections).toBe(elections)
-      expect(simulation.roots().some(({ core }) => saysProvisional(core))).toBe(false)
-    },
-  )
-})
+    const { elections } = simulation
+    mend()
+    expect(timeUntil(simulation, () => arbiterIn(simulation.roots()) === keeper)).toBeLessThan(20_000)
+    simulation.clock.runUntil(simulation.now + 20 * lease)
+    expect(simulation.elections).toBe(elections)
+  },
+)
 
 describe('a few roots that were cut off until they declared all others dead', () => {
   /** How often anybody refuted that it is dead, from the mending until all show all; `join` adds to the few. */
@@ -176,16 +150,6 @@ describe('a new arbiter is known everywhere', () => {
     simulation.network.disturb({ weather: (from) => (from === ruler.place ? loss : undefined) })
     simulation.give(ruler, { type: 'leave' })
     expect(timeUntil(simulation, replaced(simulation, ruler))).toBeLessThan(2 * simulation.profile.lease)
-  })
-
-  test('when the only other root hangs, once it is out of the registry', () => {
-    const simulation = settled(2)
-    const ruler = rulerOf(simulation)
-    const [other] = others(simulation, ruler)
-    if (other === undefined) throw new Error('there are two')
-    simulation.pause(ruler, 600_000)
-    timeUntil(simulation, () => other.core.registry.get(ruler.id) === undefined)
-    expect(timeUntil(simulation, replaced(simulation, ruler))).toBeLessThan(2 * simulation.profile.rankDelay)
   })
 })
 

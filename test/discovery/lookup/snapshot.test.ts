@@ -30,7 +30,12 @@ test('a snapshot has members, arbiter, neighbours and counters as plain data', (
     mesh: 'sim',
     profile: 'loopback',
     self: { name: 'me', id: 'me', root: 'me', parent: null, incarnation: 5, joined: true, leaving: false },
-    election: { mode: 'elastic', committee: ['me', 'b'] },
+    election: {
+      mode: 'elastic',
+      committee: ['me'],
+      electors: [{ name: 'me', id: 'me', address: '/sim/me' }],
+      waits: null,
+    },
     ended: [{ id: 'gone', incarnation: 6, how: 'dead', by: { id: 'someone', name: '' }, agoMs: 10_000 }],
     suspicions: [],
     claims: [],

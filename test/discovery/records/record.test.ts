@@ -42,12 +42,21 @@ describe('a signed record', () => {
   test.each([
     ['root', root],
     ['child', child],
+    ['root with a seat', { ...root, seat: { id: 'c0ffee', turn: 3, join: 'late' } } as const],
   ])('of a %s opens to what was signed', (_, record) => {
     const opened = openRecord(signRecord(record, key), 'demo')
     expect(opened).toEqual(record)
     expect(Object.keys(opened)).toEqual(expect.arrayContaining(Object.keys(record)))
     expect(isRoot(opened)).toBe(record.parent === undefined)
   })
+
+  test.each([[['', 1, 'own']], [['a', -1, 'own']], [['a', 1, 'all']], ['a']])(
+    'with the seat %j opens without one',
+    async (seat) => {
+      const signed = await forge((fields) => (fields.at(-1) as unknown[]).push(['seat', seat]))
+      expect(openRecord(signed, 'demo')).toEqual(root)
+    },
+  )
 
   test('is plain msgpack that a stock library reads and writes', async () => {
     const record = {

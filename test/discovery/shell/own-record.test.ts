@@ -22,7 +22,7 @@ async function ownRecord(addresses: readonly string[]) {
     metadata: new OwnMetadata({}),
   }
   const seen = { changes: 0 }
-  return { own: new OwnRecord(options, () => seen.changes++), seen }
+  return { own: new OwnRecord(options, undefined, () => seen.changes++), seen }
 }
 
 test('an address change yields a valid signed record with the new addresses', async () => {

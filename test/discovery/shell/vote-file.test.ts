@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import callbacks, {
   fstatSync,
   mkdirSync,
@@ -11,26 +12,31 @@ import fs from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { dirname, join } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import type { PersistedVotes } from '../../../discovery/core/state/quorum.ts'
-import { MAX_VOTE_FILE_BYTES, openVoteFile, type VoteFile } from '../../../discovery/shell/vote-file.ts'
+import { declareQuorum } from '../../../discovery/core/state/quorum.ts'
+import type { StoredSeat } from '../../../discovery/core/state/seat-state.ts'
+import { MAX_SEAT_FILE_BYTES, type SeatFile } from '../../../discovery/shell/seat-file.ts'
+import { openVoteFile } from '../../../discovery/shell/vote-file.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { CoreHarness, record } from '../support/core-harness.ts'
 
 const runtimeDir = useRuntimeDir()
 expectNothingLeft()
 
-const votes: PersistedVotes = {
-  roll: ['a', 'b', 'c'],
-  settled: true,
+const names = ['a', 'b', 'c']
+const seats = ['c', 'a', 'b'].map((name) => ({ id: `seat of ${name}`, name, at: [] }))
+const votes: StoredSeat = {
+  id: 'seat of a',
   term: 7,
   offset: 2 ** 41,
-  candidate: { peerId: 'b', inc: 5 },
+  boundTo: { peerId: 'B', inc: 5, profile: 'lan' },
+  roll: { term: 7, serial: 2, seats, isNamed: false, profile: 'lan', electorate: declareQuorum(names).name },
 }
 
-const openFor = async (name: string): Promise<VoteFile> =>
-  await openVoteFile({ mesh: 'demo', name, stateDir: join(runtimeDir.path, 'state') })
+const openFor = async (name: string, quorum: readonly string[] | number = names): Promise<SeatFile> =>
+  await openVoteFile({ mesh: 'demo', name, quorum, stateDir: join(runtimeDir.path, 'state') }, name.toUpperCase())
 
 /** Writes votes and closes the file; gives its path. */
 async function keptFor(name: string): Promise<string> {
@@ -72,13 +78,13 @@ describe('a vote file', () => {
 
   test('restores the votes for the same elector only', async () => {
     const first = await openFor('a')
-    expect(first.votes).toBeUndefined()
+    expect(first.found.stored.term).toBe(0)
     await first.write({ ...votes, term: 6 })
     await first.write(votes)
     await first.close()
     const [again, other] = [await openFor('a'), await openFor('b')]
-    expect(again.votes).toEqual(votes)
-    expect(other.votes).toBeUndefined()
+    expect(again.found).toEqual({ stored: votes, turn: 1, holder: 'A', hasEnded: true })
+    expect(other.found.stored).toEqual({ id: expect.any(String), term: 0, offset: 0 })
     await again.close()
     await other.close()
   })
@@ -107,7 +113,7 @@ describe('a vote file', () => {
     holder.kill('SIGKILL')
     await holder.waitForExit()
     const file = await openFor('a')
-    expect(file.votes?.term).toBe(3)
+    expect(file.found.stored.term).toBe(3)
     await file.close()
   })
 
@@ -115,6 +121,7 @@ describe('a vote file', () => {
     const file = await openFor('a')
     writeFileSync(file.path.replace(/json$/, 'lock'), JSON.stringify({ pid: 1, startedAt: '1' }))
     expect(await failureOf(file.write(votes))).toMatchObject({ code: 'VOTES_IN_USE' })
+    expect(file.isHeld()).toBe(false)
     await file.close()
   })
 
@@ -146,7 +153,7 @@ describe('a vote file', () => {
 
   test('that is too large, or no file, cannot be used', async () => {
     const path = await keptFor('a')
-    writeFileSync(path, Buffer.alloc(MAX_VOTE_FILE_BYTES + 1))
+    writeFileSync(path, Buffer.alloc(MAX_SEAT_FILE_BYTES + 1))
     expect(await failureOf(openFor('a'))).toMatchObject({ code: 'VOTES_UNUSABLE' })
     mkdirSync(
       (
@@ -157,5 +164,70 @@ describe('a vote file', () => {
       ).path,
     )
     expect(await failureOf(openFor('b'))).toMatchObject({ code: 'VOTES_UNUSABLE' })
+  })
+})
+
+describe('a vote file of the last release', () => {
+  const older = { roll: names, settled: true, term: 7, offset: 2 ** 41, candidate: { peerId: 'B', inc: 5 } }
+  const checksum = (body: string): string => createHash('sha256').update(body).digest('hex')
+
+  /** The core of elector `a`, which has started with a file as that release writes it. */
+  async function startWith(fields: object, quorum: readonly string[] | number = names): Promise<CoreHarness> {
+    const body = JSON.stringify({ version: 1, elector: 'a', ...older, ...fields })
+    writeFileSync(await keptFor('a'), `${body}\n${checksum(body)}\n`)
+    const file = await openFor('a', quorum)
+    await file.close()
+    const core = new CoreHarness(
+      record('A', { name: 'a' }),
+      {},
+      { quorum: declareQuorum(quorum), seat: { found: file.found } },
+    )
+    core.start()
+    return core
+  }
+
+  test.each([[names], [['c', 'b', 'a']], [3]])(
+    'gives the first roll to the quorum %j, with the term and an unknown promise',
+    async (quorum) => {
+      const { seat, election } = (await startWith({}, quorum)).state
+      expect(seat?.id).toBe('a')
+      expect(election.roll?.seats.map(({ id }) => id)).toEqual(names)
+      expect(election).toMatchObject({ term: 7, offset: 2 ** 41, voted: { term: 7 } })
+      expect(election.promises.size).toBe(1)
+    },
+  )
+
+  test('binds an elector to nobody if it has never voted', async () => {
+    const { election } = (await startWith({ term: 0, offset: undefined, candidate: null })).state
+    expect([election.roll?.seats.length, election.promises.size]).toEqual([3, 0])
+  })
+
+  test.each<[string, object, readonly string[] | number]>([
+    ['the list has changed', {}, ['a', 'b', 'd']],
+    ['the count has changed', {}, 5],
+    ['the electors had not settled', { settled: false }, names],
+  ])('gives no roll if %s, but still its term', async (_, fields, quorum) => {
+    const { election } = (await startWith(fields, quorum)).state
+    expect(election).toMatchObject({ roll: undefined, term: 7, offset: 2 ** 41 })
+  })
+
+  test.each<[string, StoredSeat, object]>([
+    ['an elector', votes, { roll: names, settled: true }],
+    ['a root without a seat on the roll', { ...votes, id: 'another' }, { roll: names, settled: false }],
+    ['a root that knows no roll', { ...votes, roll: undefined }, { roll: [], settled: false }],
+  ])('is still what %s writes, so that it can go back', async (_, stored, expected) => {
+    const file = await openFor('a')
+    await file.write(stored)
+    await file.close()
+    const [body = '', ...rest] = readFileSync(file.path, 'utf8').split('\n')
+    expect(rest).toEqual([checksum(body), ''])
+    expect(JSON.parse(body)).toMatchObject({
+      version: 1,
+      elector: 'a',
+      term: 7,
+      offset: 2 ** 41,
+      candidate: null,
+      ...expected,
+    })
   })
 })

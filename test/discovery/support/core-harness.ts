@@ -5,15 +5,15 @@ import type { Digest, EndNotice, Fact, VerifiedRecord } from '../../../discovery
 import type { Input } from '../../../discovery/core/state/input.ts'
 import type { CoreLimits } from '../../../discovery/core/registry/limits.ts'
 import type { Message, State } from '../../../discovery/core/state/messages.ts'
-import type { PersistedVotes, Quorum } from '../../../discovery/core/state/quorum.ts'
-import { createCore } from '../../../discovery/core/state/state.ts'
-import type { CoreState } from '../../../discovery/core/state/state.ts'
+import { seatInMemory } from '../../../discovery/core/state/seat-state.ts'
+import { type CoreOptions, type CoreState, createCore } from '../../../discovery/core/state/state.ts'
+import { PROTOCOL } from '../../../node/system/release-floor.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
 import type { ActorRecord } from '../../../discovery/records/record.ts'
 import { seal } from '../../simulator/actor.ts'
 import { seeded } from '../../simulator/rng.ts'
 
-/** A record of some actor: a root unless `parent` is given. */
+/** A record of some actor: a root on a machine of its own, unless `parent` is given. */
 export function record(peerId: string, fields: Partial<ActorRecord> = {}): ActorRecord {
   return {
     mesh: 'sim',
@@ -27,7 +27,8 @@ export function record(peerId: string, fields: Partial<ActorRecord> = {}): Actor
     status: 'up',
     modules: [],
     meta: {},
-    ...(fields.parent === undefined && { profile: 'loopback' }),
+    protocol: PROTOCOL,
+    ...(fields.parent === undefined && { profile: 'loopback', seat: { id: peerId, turn: 1, join: 'none' } }),
     ...fields,
   }
 }
@@ -39,6 +40,12 @@ export function known(peerId: string, fields: Partial<ActorRecord> = {}): Verifi
 
 export function recordFact(peerId: string, fields: Partial<ActorRecord> = {}): Fact {
   return { kind: 'record', known: known(peerId, fields) }
+}
+
+/** A root of the last release, which has no seat. */
+export function olderRootFact(peerId: string, fields: Partial<ActorRecord> = {}): Fact {
+  const { protocol: _protocol, seat: _seat, ...older } = record(peerId, fields)
+  return { kind: 'record', known: { record: older, signed: seal(older) } }
 }
 
 export function end(peerId: string, fields: Partial<EndNotice> = {}): EndNotice {
@@ -60,15 +67,16 @@ export class CoreHarness {
   readonly #rng = seeded(1)
   #own: ActorRecord
 
-  constructor(own: ActorRecord, limits: Partial<CoreLimits> = {}, quorum?: Quorum) {
-    this.state = createCore({ profile: profiles.loopback, limits, quorum })
+  constructor(own: ActorRecord, limits: Partial<CoreLimits> = {}, options: Partial<CoreOptions> = {}) {
+    const seat = own.parent === undefined ? seatInMemory(own.peerId) : undefined
+    this.state = createCore({ profile: profiles.loopback, limits, seat, ...options })
     this.#own = own
   }
 
   /** Starts the core; the effects of the start. */
-  start(expectPeers = false, votes?: PersistedVotes, resumed = false): Effect[] {
+  start(expectPeers = false, resumed = false): Effect[] {
     const own = { record: this.#own, signed: seal(this.#own) }
-    return this.give({ type: 'start', own, expectPeers, votes, resumed })
+    return this.give({ type: 'start', own, expectPeers, resumed })
   }
 
   /** Gives an input; all effects, those of the signed record included. */
@@ -77,7 +85,8 @@ export class CoreHarness {
     const signed = effects.flatMap((effect) => {
       if (effect.type !== 'sign') return []
       const { inc, rev, seq, status } = effect
-      this.#own = { ...this.#own, inc, rev, seq, status }
+      const seat = this.state.seat?.advert
+      this.#own = { ...this.#own, inc, rev, seq, status, ...(seat && { seat }) }
       return this.give({ type: 'own', own: { record: this.#own, signed: seal(this.#own) } })
     })
     const answered = sent(effects, 'probe').flatMap(({ to, message: { seq, digest } }) =>

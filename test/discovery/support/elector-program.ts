@@ -3,8 +3,8 @@ import { openVoteFile } from '../../../discovery/shell/vote-file.ts'
 // A program of its own that keeps a vote and its lock: arguments are the state directory, the mesh and the name.
 const [, , stateDir = '', mesh = '', name = ''] = process.argv
 
-const file = await openVoteFile({ mesh, name, stateDir })
-await file.write({ roll: [name], settled: true, term: 3, candidate: null })
+const file = await openVoteFile({ mesh, name, stateDir, quorum: [name] }, 'killed')
+await file.write({ ...file.found.stored, term: 3 })
 console.log('kept')
 
 // until the test kills it, or is gone itself

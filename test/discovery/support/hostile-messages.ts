@@ -1,4 +1,5 @@
 import type { ActorRecord } from '../../../discovery/records/record.ts'
+import { PROTOCOL } from '../../../node/system/release-floor.ts'
 import type { RandomSource } from '../../rpc/fixtures/random.ts'
 import { seal } from '../../simulator/actor.ts'
 
@@ -46,6 +47,8 @@ export function hostileRecord(random: RandomSource, peerId = pick(random, IDS)):
   const parent = random.chance(0.9) ? natural : random.chance(0.5) ? pick(random, IDS) : ''
   const above = parent === '' || parent === peerId ? { root: peerId } : { parent, root: parent.split('.')[0]! }
   const root = random.chance(0.95) || above.root === peerId ? above.root : pick(random, IDS)
+  const join = pick(random, ['none', 'others', 'late', 'own'] as const)
+  const seat = { id: random.chance(0.7) ? peerId : pick(random, IDS), turn: random.int(3), join }
   return {
     mesh: 'sim',
     peerId,
@@ -59,6 +62,7 @@ export function hostileRecord(random: RandomSource, peerId = pick(random, IDS)):
     status: pick(random, ['up', 'up', 'up', 'up', 'leaving', 'left'] as const),
     modules: [],
     meta: random.chance(0.2) ? { groups: [`g${random.int(2)}`] } : {},
+    ...(random.chance(0.9) && { protocol: PROTOCOL, seat }),
   }
 }
 
@@ -101,8 +105,16 @@ function fieldsOf(random: RandomSource, type: string): Record<string, unknown> {
     target: id(),
     name: `name ${random.int(4)}`,
     id: random.int(5),
-    weight: number(),
-    voted: random.chance(0.5) ? null : [number(), id()],
+    roll: type.startsWith('roll') || random.chance(0.5) ? null : hostileRoll(random),
+    settled: random.chance(0.5),
+    closed: some(() => ({ id: id(), ago: number() })),
+    isDismissed: random.chance(0.1),
+    founders: random.chance(0.7) ? null : some(id),
+    seat: id(),
+    isWriting: random.chance(0.2),
+    vouches: random.chance(0.5),
+    stored: { term: number(), serial: random.int(3) },
+    voted: random.chance(0.5) ? null : number(),
     actor: id(),
     life: number(),
     round: random.int(10),
@@ -114,6 +126,22 @@ function fieldsOf(random: RandomSource, type: string): Record<string, unknown> {
       return [random.int(4), outcome, detail]
     }),
     ...(type === 'claims' ? {} : { electors: null }),
+  }
+}
+
+/** Its seats may repeat, and its flags may contradict each other. */
+function hostileRoll(random: RandomSource): unknown {
+  const seats = (): unknown[] =>
+    Array.from({ length: 1 + random.int(3) }, () => ({ id: pick(random, IDS), name: `name ${random.int(4)}`, at: [] }))
+  return {
+    term: hostileNumber(random),
+    serial: hostileNumber(random),
+    seats: seats(),
+    before: random.chance(0.3) ? seats() : null,
+    isFounding: random.chance(0.2),
+    isLone: random.chance(0.2),
+    isNamed: random.chance(0.5),
+    profile: pick(random, ['loopback', 'lan', 'wan']),
   }
 }
 

@@ -3,7 +3,8 @@ import { isArbiter } from '../../../../discovery/core/election/election.ts'
 import { arbiterOf } from '../../../../discovery/core/election/follow-leader.ts'
 import { coreLimits } from '../../../../discovery/core/registry/limits.ts'
 import { profiles } from '../../../../discovery/records/profile.ts'
-import { CoreHarness, page, record, sent } from '../../support/core-harness.ts'
+import { CoreHarness, record, sent } from '../../support/core-harness.ts'
+import { acknowledge, elect, electorAmong, rollOf } from '../../support/election-harness.ts'
 
 const { lease, rankDelay } = profiles.loopback
 const { termJump } = coreLimits
@@ -11,14 +12,10 @@ const absurd = 2 ** 50
 
 /** A root of inc 10 with an older one, `a`, that lies, and a younger one, `b`. */
 function amongLiars(): CoreHarness {
-  const core = new CoreHarness(record('me', { inc: 10 }))
-  core.start(true)
-  core.meet('a', { inc: 1 })
-  core.meet('b', { inc: 11 })
-  core.hear('b', page([], core.state.registry.digest))
-  return core
+  return electorAmong({ a: 1, b: 11 })
 }
 
+const roll = rollOf(['me', 'a', 'b'])
 const claimOf = (term: number) => ({ token: { term, inc: 1, peerId: 'a' }, held: true })
 
 describe('a term far above all that is known', () => {
@@ -26,8 +23,12 @@ describe('a term far above all that is known', () => {
     ['a claim', (core) => core.hear('a', { type: 'facts', facts: [], claim: claimOf(absurd) })],
     ['a claim by gossip', (core) => core.hear('x', { type: 'facts', facts: [], claim: claimOf(absurd) }, 'gossip')],
     ['a beat', (core) => core.hear('a', { type: 'beat', token: claimOf(absurd).token, beat: 1 })],
-    ['a vote', (core) => core.hear('a', { type: 'vote', term: absurd, inc: 1, claim: null })],
-    ['a PreVote', (core) => core.hear('a', { type: 'prevote', term: absurd, inc: 1 })],
+    ['a vote', (core) => core.hear('a', { type: 'vote', term: absurd, inc: 1, claim: null, roll })],
+    ['a PreVote', (core) => core.hear('a', { type: 'prevote', term: absurd, inc: 1, claim: null, roll })],
+    [
+      'a roll',
+      (core) => core.hear('a', { type: 'facts', facts: [], claim: null, roll: rollOf(['a'], { term: absurd }) }),
+    ],
     [
       'a ballot',
       (core) => core.hear('a', { type: 'voted', term: 1, granted: false, seen: absurd, claim: claimOf(absurd) }),
@@ -38,6 +39,7 @@ describe('a term far above all that is known', () => {
     lie(core)
     expect(core.state.election.term).toBe(0)
     expect(core.state.election.voted).toBeUndefined()
+    expect(core.state.election.roll).toEqual(roll)
     expect(arbiterOf(core.state)).toBeNull()
     expect(core.state.counters.absurdTerms).toBeGreaterThan(0)
   })
@@ -45,8 +47,8 @@ describe('a term far above all that is known', () => {
   test('gets neither a vote nor the promise of one', () => {
     const core = amongLiars()
     const answers = [
-      ...sent(core.hear('a', { type: 'vote', term: absurd, inc: 1, claim: null }), 'voted'),
-      ...sent(core.hear('a', { type: 'prevote', term: absurd, inc: 1 }), 'prevoted'),
+      ...sent(core.hear('a', { type: 'vote', term: absurd, inc: 1, claim: null, roll }), 'voted'),
+      ...sent(core.hear('a', { type: 'prevote', term: absurd, inc: 1, claim: null, roll }), 'prevoted'),
     ]
     expect(answers.map(({ message }) => message.granted)).toEqual([false, false])
   })
@@ -118,14 +120,42 @@ describe('a member that lies', () => {
     expect(sent([...forged, ...replayed], 'beaten')).toEqual([])
   })
 
-  test('by acknowledging from outside the committee is counted, and extends no lease', () => {
-    const core = new CoreHarness(record('me'))
-    core.start()
-    core.give({ type: 'connected', peerId: 'x' })
-    const token = core.state.election.leadership?.token ?? { term: 0, inc: 0, peerId: '' }
-    core.hear('x', { type: 'beaten', token, beat: 1 })
-    expect(core.state.counters.foreignVotes).toBe(1)
-    expect(core.state.election.leadership?.acked.has('x')).toBe(false)
+  test('by acknowledging for a seat that is not on the roll extends no lease', () => {
+    const core = amongLiars()
+    elect(core, ['b'])
+    core.meet('x')
+    const { token, heartbeat } = core.state.election.leadership!
+    for (let beat = heartbeat; beat < heartbeat + 3; beat++) {
+      core.hear('x', { type: 'beaten', token, beat, seat: 'x' })
+      core.pass(lease / 3)
+    }
+    expect(isArbiter(core.state, core.now)).toBe(false)
+  })
+
+  test('about its last vote, or about the roll that it has stored, deposes nobody', () => {
+    const core = amongLiars()
+    elect(core, ['b'])
+    const { token, heartbeat: beat, roll } = core.state.election.leadership!
+    const stored = { term: absurd, serial: absurd }
+    core.hear('a', { type: 'beaten', token, beat, seat: 'a', voted: absurd, stored })
+    for (let beats = 0; beats < 6; beats++) acknowledge(core, core.pass(lease / 3), ['b'])
+    expect(core.state.election.leadership).toMatchObject({ token, roll })
+  })
+
+  test('with the highest serial of a roll costs one election', () => {
+    const core = amongLiars()
+    elect(core, ['b'])
+    const last = { ...roll, term: 1, serial: Number.MAX_SAFE_INTEGER }
+    core.hear('a', { type: 'facts', facts: [], claim: null, roll: last })
+    elect(core, ['b'])
+    expect(core.state.election.leadership?.roll).toMatchObject({ term: 2, serial: 0 })
+  })
+
+  test('that seats have closed long ago excuses none that is in the mesh or off the roll', () => {
+    const core = amongLiars()
+    const closed = ['a', 'b', 'me', 'x'].map((id) => ({ id, ago: Number.MAX_SAFE_INTEGER }))
+    core.hear('a', { type: 'facts', facts: [], claim: null, roll, closed })
+    expect(core.state.election.closedAt.size).toBe(0)
   })
 
   test('by handing over leadership that it does not hold starts no election', () => {

@@ -243,7 +243,6 @@ describe('a claimant', () => {
       arbiter: token,
       answers,
       profile: 'loopback',
-      missing: null,
     })
   }
 
@@ -381,7 +380,6 @@ describe('an actor between a claimant and the arbiter', () => {
       arbiter: token,
       answers: [],
       profile: 'lan',
-      missing: null,
     } as const
     expect(sent(root.hear('arb', answer), 'granted')).toEqual([{ to: 'child', message: answer }])
   })

@@ -9,13 +9,20 @@ import type { Message } from '../../../../discovery/core/state/messages.ts'
 import { unseal } from '../../../simulator/actor.ts'
 import { pick, seeded } from '../../../simulator/rng.ts'
 import { endFact, known, recordFact } from '../../support/core-harness.ts'
+import { rollOf } from '../../support/election-harness.ts'
 
 const token = { term: 3, inc: 1_700_000_000_000, peerId: 'a' }
 const claim = { token, held: true }
 const suspect: Fact = { kind: 'suspect', accusation: { peerId: 'c', inc: 7, rev: 2, by: 'a', age: 3 } }
 const facts = [recordFact('a'), endFact('b', { age: 12, state: 'left' }), suspect]
 const digest = { count: 2, sums: [4_000_000_000, 7] } as const
+const roll = rollOf(['a', 'b', 'c'], { term: 2 ** 41, serial: 3 })
+const [seat] = roll.seats
+const closed = [{ id: 'b', ago: 30_000 }]
 
+const news = { type: 'facts', facts: [], claim: null } as const
+const ballot = { type: 'voted', term: 4, granted: false, seen: 9, claim: null } as const
+const ack = { type: 'beaten', token: [1, 2, 'a'], beat: 1 }
 const buckets = { type: 'buckets', level: 4, position: 0, sums: new Uint8Array(128), digest: [1, 2, 3], claim: null }
 const state = { type: 'state', facts: [], claim: null, digest: [1, 2, 3], more: false, answer: false, until: 0 }
 
@@ -27,17 +34,24 @@ const messages: Message[] = [
   { type: 'buckets', level: 11, position: 65_535, sums: new Uint8Array(8), digest, claim: null },
   { type: 'state', facts, claim: null, digest, more: true, answer: false, until: 9, differs: new Uint8Array(2) },
   { type: 'state', facts: [], claim, digest, more: false, answer: true, until: SPAN, differs: new Uint8Array(0) },
-  { type: 'prevote', term: 4, inc: 5 },
+  { type: 'prevote', term: 4, inc: 5, claim: null },
   { type: 'vote', term: 4, inc: 5, claim: { token, held: false } },
   { type: 'prevoted', term: 4, granted: true, seen: 3, claim },
   { type: 'voted', term: 4, granted: false, seen: 9, claim: null },
   { type: 'beat', token, beat: 8 },
   { type: 'beaten', token, beat: 8 },
   { type: 'release', term: 4 },
-  { type: 'facts', facts: [], claim: { ...claim, standing: { rev: 2, weight: 500, provisional: true } } },
+  { ...news, roll, closed, isDismissed: true },
+  { ...news, roll: { ...roll, isLone: true, isNamed: true, profile: 'wan', electorate: 'size:3' } },
+  { type: 'sync', digest, claim, knows: { term: roll.term, serial: 3 } },
+  { type: 'vote', term: 4, inc: 5, claim, round: 2, roll: { ...roll, isFounding: true }, founders: ['a', 'b'] },
+  { ...ballot, round: 2, seat: 'a', isWriting: true, vouches: true, roll, closed },
+  { type: 'beat', token, beat: 8, roll: { ...roll, before: rollOf(['d']).seats } },
+  { type: 'beaten', token, beat: 8, seat: 'a', stored: { term: roll.term, serial: 3 }, voted: 4 },
+  { type: 'books', token, grants: [], released: [], openIn: 12_000, clearIn: 3_000 },
   { type: 'facts', facts: [], claim: { ...claim, electorate: 'names:0123456789abcdef' } },
-  { type: 'prevote', term: 4, inc: 5, electorate: 'size:3' },
-  { type: 'beat', token, beat: 8, electorate: 'size:3', standing: { rev: 0, weight: 1, provisional: false } },
+  { type: 'prevote', term: 4, inc: 5, electorate: 'size:3', claim: null },
+  { type: 'beat', token, beat: 8, electorate: 'size:3' },
   { type: 'handover', token },
   { type: 'handover', token, electorate: 'size:3' },
   { type: 'rollcall', inc: 5, roll: null, settled: false, term: 2, electorate: 'size:3' },
@@ -71,7 +85,6 @@ const messages: Message[] = [
     round: 6,
     profile: 'lan',
     arbiter: token,
-    missing: null,
     answers: [
       { id: 1, outcome: 'waits', holder: 'b' },
       { id: 2, outcome: 'held', fence: { ...token, serial: 4, offset: 9 } },
@@ -91,6 +104,15 @@ describe('a message', () => {
     const parsed = parseMessage(decode(buffer), unseal)
     if (parsed.type !== 'facts' || parsed.facts[0]?.kind !== 'record') throw new Error('no record')
     expect(parsed.facts[0].known.signed.bytes.buffer.byteLength).toBe(known('a').signed.bytes.length)
+  })
+
+  test('that asks for a PreVote needs no leader claim, as the last release sends none', () => {
+    expect(parseMessage({ type: 'prevote', term: 4, inc: 5 }, unseal)).toEqual({
+      type: 'prevote',
+      term: 4,
+      inc: 5,
+      claim: null,
+    })
   })
 
   test('with unknown fields is read without them', () => {
@@ -133,6 +155,24 @@ describe('a bad message is refused by name', () => {
     [{ ...state, differs: new Uint8Array(3) }, 'differs does not have one bit'],
     [{ ...state, differs: new Uint8Array(512) }, 'differs does not have one bit'],
     [{ type: 'beat', token: [1, 2, ''], beat: 1 }, 'token.peerId has 0 characters'],
+    [{ ...news, roll: [] }, 'roll.term is missing'],
+    [{ ...news, roll: { ...roll, serial: -1 } }, 'roll.serial is -1'],
+    [{ ...news, roll: { ...roll, seats: [] } }, 'roll.seats has 0 entries'],
+    [{ ...news, roll: { ...roll, before: [] } }, 'roll.before has 0 entries'],
+    [{ ...news, roll: { ...roll, seats: Array(257).fill(seat) } }, 'roll.seats has 257 entries'],
+    [{ ...news, roll: { ...roll, seats: [{ ...seat, id: '' }] } }, 'seats[0].id has 0 characters'],
+    [{ ...news, roll: { ...roll, seats: [{ ...seat, at: Array(5).fill('/x') }] } }, 'seats[0].at has 5 entries'],
+    [{ ...news, roll: { ...roll, profile: 'constructor' } }, "roll.profile is 'constructor'"],
+    [{ ...news, roll, closed: [{ id: 'b', ago: -1 }] }, 'closed[0].ago is -1'],
+    [{ ...news, isDismissed: 1 }, 'isDismissed is 1'],
+    [{ type: 'sync', digest: [1, 2, 3], claim: null, knows: { term: 1 } }, 'knows.serial is missing'],
+    [{ type: 'vote', term: 1, inc: 1, founders: Array(257).fill('a') }, 'founders has 257 entries'],
+    [{ ...ballot, round: 0.5 }, 'round is 0.5'],
+    [{ ...ballot, seat: 7 }, 'seat is 7'],
+    [{ ...ballot, vouches: 'yes' }, "vouches is 'yes'"],
+    [{ ...ack, stored: { term: Infinity, serial: 0 } }, 'stored.term is Infinity'],
+    [{ ...ack, voted: -1 }, 'voted is -1'],
+    [{ type: 'books', token: [1, 2, 'a'], grants: [], released: [], openIn: -1 }, 'openIn is -1'],
     [{ type: 'books', token: [1, 2, 'a'], grants: Array(501).fill([]) }, 'grants has 501 entries, not 0 to 500'],
     [
       { type: 'books', token: [1, 2, 'a'], grants: [['', 1, 1, 'x', [1, 2, 'a', 1]]] },

@@ -3,7 +3,17 @@ import type { Effect } from '../../../../discovery/core/state/effect.ts'
 import type { DialOutcome } from '../../../../discovery/core/state/input.ts'
 import { coreLimits } from '../../../../discovery/core/registry/limits.ts'
 import { profiles } from '../../../../discovery/records/profile.ts'
-import { CoreHarness, dialled, endFact, known, page, record, recordFact, sent } from '../../support/core-harness.ts'
+import {
+  CoreHarness,
+  dialled,
+  endFact,
+  known,
+  olderRootFact,
+  page,
+  record,
+  recordFact,
+  sent,
+} from '../../support/core-harness.ts'
 
 /** Shows more than is left of the mesh here. */
 const more = { count: 30, sums: [1, 2] } as const
@@ -69,11 +79,11 @@ describe('a root that has lost most of its mesh and meets a peer that knows more
   test.each([
     ['alone', []],
     ['beside another one', ['a']],
-  ])('elects nobody until it knows: %s', (_, left) => {
+  ])('elects nobody by the rules of the last release until it knows: %s', (_, left) => {
     const core = new CoreHarness(record('me'))
     // bound for a lease by what an earlier process may have promised
-    core.start(false, undefined, true)
-    core.learn([...all, ...left].map((root) => recordFact(root)))
+    core.start(false, true)
+    core.learn([...all, ...left].map((root) => olderRootFact(root)))
     core.learn(all.map((root) => endFact(root)))
     core.pass(profiles.loopback.lease - 100)
     core.give({ type: 'connected', peerId: 'z0' })

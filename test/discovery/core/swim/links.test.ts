@@ -432,7 +432,7 @@ describe('a child', () => {
 test('whoever leaves dials nobody any more', () => {
   const core = root()
   core.meet('z')
-  core.give({ type: 'leave' })
+  core.give({ type: 'leave', isUrgent: true })
   expect(dialled(core.give({ type: 'disconnected', peerId: 'z' }))).toEqual([])
   expect(dialled(core.pass(60_000))).toEqual([])
   expect(sent(core.pass(10_000), 'prevote')).toEqual([])

@@ -204,7 +204,7 @@ describe('a root', () => {
 
   test('probes nobody when it leaves', () => {
     const core = rootAmong(3)
-    core.give({ type: 'leave' })
+    core.give({ type: 'leave', isUrgent: true })
     expect(sent(core.pass(5_000), 'probe')).toEqual([])
   })
 })
