@@ -23,7 +23,7 @@ export class SeatKeeper {
   /** @param slowMs the time above which a write is reported */
   async write(stored: StoredSeat, slowMs: number): Promise<void> {
     const began = performance.now()
-    const isSaved = await this.#attempt((file) => file.write(stored).then(() => true))
+    const isSaved = await this.#attempt(async (file) => await writeIfHeld(file, stored))
     if (performance.now() - began > slowMs) this.#warn('is slow, so elections take longer: use a faster disk')
     this.#feed({ type: 'persisted', isSaved: isSaved === true })
   }
@@ -39,12 +39,10 @@ export class SeatKeeper {
 
   /** Runs one use of the file after the other. Undefined after a failure. */
   async #attempt<T>(use: (file: SeatFile) => Promise<T>): Promise<T | undefined> {
-    const wasHeld = this.#file!.isHeld()
     const attempt = this.#busy
       .then(async () => await use(this.#file!))
       .catch((error: unknown) => {
-        // A write also fails when another root has taken the seat.
-        if (!wasHeld || this.#file!.isHeld()) this.#warn(`fails, so it may not vote: ${describeError(error)}`)
+        this.#warn(`fails, so it may not vote: ${describeError(error)}`)
         return undefined
       })
     this.#busy = attempt
@@ -53,5 +51,16 @@ export class SeatKeeper {
 
   #warn(problem: string): void {
     warnRarely(this, 'discovery', `this root keeps its votes in ${this.#file!.path}, which ${problem}`)
+  }
+}
+
+async function writeIfHeld(file: SeatFile, stored: StoredSeat): Promise<boolean> {
+  try {
+    await file.write(stored)
+    return true
+  } catch (error) {
+    // A write also fails when another root has taken the seat.
+    if (file.isHeld()) throw error
+    return false
   }
 }

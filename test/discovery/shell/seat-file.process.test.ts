@@ -1,9 +1,12 @@
 import { mkdirSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { execFileSync } from 'node:child_process'
 import { dirname, join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import type { Input } from '../../../discovery/core/state/input.ts'
 import type { FoundSeat } from '../../../discovery/core/state/seat-state.ts'
 import { openSeatFile, type SeatFile } from '../../../discovery/shell/seat-file.ts'
+import { SeatKeeper } from '../../../discovery/shell/seat-keeper.ts'
+import { redirectLogs } from '../../../node/actor/log.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -153,6 +156,33 @@ describe('a machine’s seat', () => {
     writeFileSync(join(folder(), 'notes.txt'), '')
     await expect(open('a')).rejects.toThrow(`${folder()} holds no seat that can be read: move it aside`)
     expect(readdirSync(dirname(folder()))).toEqual(['seat'])
+  })
+})
+
+describe('the keeper of a seat', () => {
+  async function keep() {
+    const [file, inputs, warnings] = [await open('a'), [] as Input[], [] as string[]]
+    onTestFinished(redirectLogs((line) => warnings.push(line)))
+    const keeper = new SeatKeeper(file, { name: 'a', id: 'a' }, (input) => inputs.push(input))
+    return { keeper, stored: file.found.stored, inputs, warnings }
+  }
+
+  test('does not blame the disk when another root has taken the seat', async () => {
+    const { keeper, stored, inputs, warnings } = await keep()
+    await (await open('b')).take('a')
+    await keeper.write(stored, Infinity)
+    expect([inputs, warnings]).toEqual([[{ type: 'persisted', isSaved: false }], []])
+  })
+
+  test('names a disk that is slow, or that fails', async () => {
+    const { keeper, stored, inputs, warnings } = await keep()
+    await keeper.write(stored, 0)
+    const file = onlyFile()
+    rmSync(file)
+    mkdirSync(file)
+    await keeper.write(stored, Infinity)
+    expect(inputs).toMatchObject([{ isSaved: true }, { isSaved: false }])
+    expect(warnings).toEqual(['is slow', 'fails'].map((how) => expect.stringContaining(`${folder()}, which ${how}`)))
   })
 })
 
