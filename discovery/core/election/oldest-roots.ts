@@ -74,7 +74,9 @@ export function reviewCommittee(step: Step, leadership: Leadership): void {
 function writeFirstRoll(step: Step, leadership: Leadership): void {
   const { election, seat } = step.state
   const { term } = leadership.roll
-  leadership.roll = { ...newRoll(step.state, [seat!.id]), term, profile: leadership.longest.name }
+  // Each side of a partition may write a first roll in this term. One of them must count as the newer.
+  const serial = Math.floor(step.rng() * 2 ** 32)
+  leadership.roll = { ...newRoll(step.state, [seat!.id]), term, serial, profile: leadership.longest.name }
   leadership.isCommittee = false
   leadership.nominees = []
   election.roll = leadership.roll

@@ -64,10 +64,11 @@ export class CoreHarness {
   readonly state: CoreState
   readonly silent = new Set<string>()
   now = 0
-  readonly #rng = seeded(1)
+  readonly #rng: () => number
   #own: ActorRecord
 
-  constructor(own: ActorRecord, limits: Partial<CoreLimits> = {}, options: Partial<CoreOptions> = {}) {
+  constructor(own: ActorRecord, limits: Partial<CoreLimits> = {}, options: Partial<CoreOptions> = {}, seed = 1) {
+    this.#rng = seeded(seed)
     const seat = own.parent === undefined ? seatInMemory(own.peerId) : undefined
     this.state = createCore({ profile: profiles.loopback, limits, seat, ...options })
     this.#own = own

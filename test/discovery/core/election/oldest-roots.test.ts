@@ -45,6 +45,24 @@ describe('among roots of the last release', () => {
     expect(arbitersIn(effects)).toEqual([])
   })
 
+  test('two sides that write a first roll in the same term agree on one when they meet', () => {
+    const sides = [1, 2].map((seed) => {
+      const core = new CoreHarness(record(`side ${seed}`), {}, {}, seed)
+      core.start(true)
+      core.learn([olderRootFact('old')])
+      core.give({ type: 'connected', peerId: 'old' })
+      syncWith(core, 'old')
+      core.learn([endFact('old')])
+      core.pass(lease)
+      return core
+    })
+    const rolls = sides.map(({ state }) => state.election.roll!)
+    expect(rolls).toMatchObject([{ term: 1 }, { term: 1 }])
+    for (const core of sides)
+      for (const roll of rolls) core.hear('x', { type: 'facts', facts: [], claim: null, roll }, 'gossip')
+    expect(sides[0]!.state.election.roll).toEqual(sides[1]!.state.election.roll)
+  })
+
   test('a root whose peer id an earlier process may have had abstains for a lease', () => {
     const core = amongOlder({ b: 9, c: 12 }, true)
     const beat = { type: 'beat', token: { term: 3, inc: 9, peerId: 'b' }, beat: 1 } as const
