@@ -2,6 +2,7 @@
 #   docker compose up --detach --wait alpha
 #   docker compose exec -T alpha greenroom invite --uses 1 | docker compose run --rm -T beta greenroom join -
 #   docker compose up --detach
+# Of two hosts, a crash of the arbiter's stops claims until it has restarted. To avoid that, add a third like beta.
 x-host: &host
   build: .
   # The init process passes SIGTERM to the root alone, and reaps processes that a deployment leaves behind.

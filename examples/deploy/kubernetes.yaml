@@ -6,8 +6,8 @@ kind: Service
 metadata:
   name: hosts
 spec:
-  # The name resolves to every pod, so the hosts find each other.
   clusterIP: None
+  # The name must list every pod that runs, ready or not. Otherwise new pods could elect a second arbiter.
   publishNotReadyAddresses: true
   selector:
     app: host
@@ -47,6 +47,16 @@ spec:
     spec:
       # At least twice the longest --drain, plus 15 s, plus the time of preStop. A drain is 30 s by default.
       terminationGracePeriodSeconds: 90
+      # Claims need two of the three hosts, so each takes its own node if there are enough.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app: host
       # The pod's first process then reaps processes that a deployment leaves behind.
       shareProcessNamespace: true
       securityContext:
