@@ -37,7 +37,7 @@ const mesh = await joinMesh({
   drainMs: 10_000,
 })
 // If the work throws, the process ends, and another pod takes over.
-void singleton('clean-up', cleanUp, { replicas: 3 })
+void singleton('clean-up', cleanUp)
 
 await Promise.race([stopped, mesh.left])
 await once(server.close(), 'close')

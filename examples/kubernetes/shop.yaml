@@ -4,8 +4,8 @@ kind: Service
 metadata:
   name: shop-peers
 spec:
-  # The name resolves to every pod, also before it is ready, so the peers find each other.
   clusterIP: None
+  # The name must list every pod that runs, ready or not. Otherwise new pods could elect a second arbiter.
   publishNotReadyAddresses: true
   selector: { app: shop }
   ports:
@@ -25,7 +25,7 @@ kind: PodDisruptionBudget
 metadata:
   name: shop
 spec:
-  # The singleton needs two of the three pods.
+  # Nodes are drained one at a time, so two pods keep serving.
   maxUnavailable: 1
   selector:
     matchLabels: { app: shop }
@@ -35,13 +35,8 @@ kind: Deployment
 metadata:
   name: shop
 spec:
-  # At most the singleton's option `replicas`, and more than half of it.
+  # At least three, so that the others can replace a lost arbiter.
   replicas: 3
-  # A new pod counts for the singleton after 12 s.
-  minReadySeconds: 15
-  strategy:
-    # With a fourth pod, both sides of a partition could have a majority.
-    rollingUpdate: { maxSurge: 0, maxUnavailable: 1 }
   selector:
     matchLabels: { app: shop }
   template:
@@ -49,14 +44,17 @@ spec:
       labels: { app: shop }
     spec:
       # The time of preStop, of the last requests and of drainMs, plus 15 s.
-      terminationGracePeriodSeconds: 45
-      # Two pods on a lost node would be a majority, and so would their replacements.
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: { app: shop }
+      terminationGracePeriodSeconds: 85
+      # One pod on each node, so that a lost node is a minority of the electors.
+      # This needs a node for each replica. On a cluster with one or two nodes, delete it.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: { app: shop }
+              # A rollout may start a new pod beside an old one, so it needs no spare node.
+              matchLabelKeys: [pod-template-hash]
       containers:
         - name: shop
           image: shop
@@ -85,10 +83,11 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           lifecycle:
-            # SIGTERM closes the HTTP port. The service must have dropped this pod by then.
+            # An old pod stays until the new ones are in DNS, which may cache an answer for 30 s.
+            # By then the service has dropped it too, so SIGTERM can close the HTTP port.
             preStop:
               exec:
-                command: [sleep, '5']
+                command: [sleep, '45']
           volumeMounts:
             # No subPath, which would hide a new secret from running pods.
             - { name: secret, mountPath: /run/secrets/mesh, readOnly: true }

@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { greenroomCommand } from '../../cli/program.ts'
 import { DEPLOYED_DRAIN_MS } from '../../deploy/waits.ts'
+import { DNS_CACHE_MS } from '../../discovery/core/election/closed-seats.ts'
 import { readSources } from './sources.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
@@ -63,6 +64,15 @@ describe('the recipes for real machines', () => {
   ])('allow twice the default drain and 15 s for a stop, in %s', (file, pattern) => {
     const timeoutMs = 1_000 * Number(pattern.exec(texts.get(`examples/deploy/${file}`)!)?.[1])
     expect(timeoutMs).toBeGreaterThanOrEqual(2 * DEPLOYED_DRAIN_MS + 15_000)
+  })
+
+  test('keep an old pod of the service until DNS lists its successor, and then allow its drain and 15 s', () => {
+    const manifest = texts.get('examples/kubernetes/shop.yaml')!
+    const preStopMs = 1_000 * Number(/\[sleep, '(\d+)'\]/.exec(manifest)?.[1])
+    const graceMs = 1_000 * Number(/terminationGracePeriodSeconds: (\d+)/.exec(manifest)?.[1])
+    const drainMs = Number(/drainMs: ([\d_]+)/.exec(texts.get('examples/kubernetes/main.ts')!)?.[1]?.replace('_', ''))
+    expect(preStopMs).toBeGreaterThan(DNS_CACHE_MS)
+    expect(graceMs).toBeGreaterThanOrEqual(preStopMs + drainMs + 15_000)
   })
 
   test('have a unit that sends SIGTERM to the root alone', () => {

@@ -13,17 +13,17 @@ const reason = whyNoNetwork()
 async function startThree(shop: Deployment): Promise<void> {
   for (let count = 0; count < 3; count++) await shop.start()
   // DNS has cached that the name has no address, so each pod starts alone.
-  for (const { program } of shop.pods) await program.waitForLine(/WARN.*replicas|WARN.*majority/, 30_000)
+  for (const { program } of shop.pods) await program.waitForLine(/WARN.*'clean-up' waits.*shop-peers/, 30_000)
   expect(shop.work).toEqual([])
   shop.publish()
   for (const pod of shop.pods) await shop.untilWhole(pod)
   await shop.untilWork()
 }
 
-/** DNS still has the old pod, and not yet the new one. */
-async function replace(shop: Deployment, old: Pod): Promise<Pod> {
+/** A surge: the old pod stops when the new one is ready. DNS does not list the new one yet. */
+async function replace(shop: Deployment, old: Pod): Promise<void> {
+  await shop.untilWhole(await shop.start())
   await shop.stop(old)
-  return await shop.start()
 }
 
 async function stopWithoutFault(shop: Deployment): Promise<void> {
@@ -42,27 +42,31 @@ describe.skipIf(reason !== undefined)(
     const runtime = useRuntimeDir()
     expectNothingLeft(10_000)
 
-    test.each([4, 6] as const)('on IPv%i is rolled twice with a new secret, and fails no request', async (family) => {
-      using shop = new Deployment(runtime.path, newSecret(), 9, family)
-      await startThree(shop)
-      for (let round = 0; round < 2; round++) {
-        shop.secret = newSecret()
-        const [first, ...others] = shop.pods as [Pod, ...Pod[]]
-        // A new pod has the new secret at once, and a running one up to a minute later.
-        const early = await replace(shop, first)
-        await shop.untilUnready(early, 'refuse its secret')
-        await shop.untilWork(others)
-        others[0]!.mount.update(shop.secret)
-        shop.publish()
-        await shop.untilWhole(early)
-        for (const old of others) {
-          await shop.untilWhole(await replace(shop, old))
+    test.each([4, 6] as const)(
+      'on IPv%i is rolled twice with a surge and a new secret, and fails no request',
+      async (family) => {
+        using shop = new Deployment(runtime.path, newSecret(), 9, family)
+        await startThree(shop)
+        for (let round = 0; round < 2; round++) {
+          shop.secret = newSecret()
+          const [first, ...others] = shop.pods as [Pod, ...Pod[]]
+          // A new pod has the new secret at once, and a running one up to a minute later.
+          const early = await shop.start()
+          await shop.untilUnready(early, 'refuse its secret')
+          await shop.untilWork([first, ...others])
+          others[0]!.mount.update(shop.secret)
           shop.publish()
+          await shop.untilWhole(early)
+          await shop.stop(first)
+          for (const old of others) {
+            await replace(shop, old)
+            shop.publish()
+          }
+          await shop.untilWork()
         }
-        await shop.untilWork()
-      }
-      await stopWithoutFault(shop)
-    })
+        await stopWithoutFault(shop)
+      },
+    )
 
     test('scales up and down, and moves its singleton from a pod that is cut off', async () => {
       using shop = new Deployment(runtime.path, newSecret(), 6)
