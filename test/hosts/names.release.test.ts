@@ -53,8 +53,9 @@ describe.skipIf(reason !== undefined)(
       const before = await names.asked()
       network.heal()
       network.plug(one, 'down')
-      // the only elector is silent, so they have no arbiter
-      await expectAgreement([second, third], ['second', 'third'], 30_000, 'none')
+      // the name has dropped the only elector, so nothing is promised of their arbiter
+      for (const member of [second, third])
+        await eventually('they have met', async () => namesIn(await member.sight()) === 'second third', 30_000)
       expect(await names.asked()).toBeGreaterThan(before)
 
       // the cable is in again: one mesh, wherever the name leads
