@@ -155,7 +155,7 @@ export function runPlan(plan: Plan, { onProgress, ...options }: RunOptions = {})
     const hasArbiter = (): boolean => simulation.roots().some((root) => simulation.isArbiter(root))
     const until = simulation.now + 2 * DNS_CACHE_MS + healingLeases * lease
     while (!hasArbiter() && simulation.now < until) wait(lease)
-    wasReset = !hasArbiter() && hasLostMajority(simulation) && mayNeedReset(plan)
+    wasReset = !hasArbiter() && hasLostMajority(simulation) && mayNeedReset(plan, simulation)
     if (wasReset) reset(simulation)
     // The roll grows as the name comes to list the pods.
     wait(world.joining === 'dns' ? simulation.dnsCacheMs : 0)
@@ -177,9 +177,13 @@ export function runPlan(plan: Plan, { onProgress, ...options }: RunOptions = {})
   }
 }
 
-/** Whether a seat can be lost for good without anybody's knowing. Pods that stop in order on a sound network never are. */
-function mayNeedReset({ happenings }: Plan): boolean {
-  return happenings.some(({ what }) => !ORDERLY.has(what))
+/**
+ * Whether a seat can be lost for good without anybody's knowing: with a pod, or with the files of a host that `join` does not
+ * name. Pods that stop in order on a sound network never are.
+ */
+function mayNeedReset({ happenings }: Plan, { places, quorum }: Simulation): boolean {
+  if (places.joining === 'dns') return happenings.some(({ what }) => !ORDERLY.has(what))
+  return quorum === undefined && places.join.length < 3 && happenings.some(({ what }) => what === 'diskLost')
 }
 
 /** The milliseconds of each phase that follows the faults, in their order. */
