@@ -9,7 +9,8 @@ export function describeScenes(seeds: readonly number[]): void {
       expect(pauseOf(scene, seed)).toBeLessThanOrEqual(scene.withinMs)
     })
 
-    test.each(rollMutations)('no law breaks where it matters that $rule', ({ scenario }) => {
+    // Some rules share a scene.
+    test.each([...new Map(rollMutations.map((one) => [one.scenario, one])).values()])('no law breaks where it matters that $rule', ({ scenario }) => {
       expect(scenario!(seed, undefined)).toBeUndefined()
     })
   })

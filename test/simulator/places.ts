@@ -43,8 +43,8 @@ export interface Place {
   /** Whether it is a pod that gets no further process, and when the last one ended. */
   isDeleted: boolean
   goneAt: number
-  /** Whether its DNS always gives the oldest answer that it may. */
-  hasOldestAnswers: boolean
+  /** The age of its answers from DNS, as a share of the greatest; random for each when undefined. */
+  dnsAge: number | undefined
   /** Whether the machine is there at all: one without power refuses nothing, it is silent. */
   up: boolean
   /** Until when its processor is busy with handshakes, in virtual time. */
@@ -91,7 +91,7 @@ export class Places {
         createdAt: now,
         isDeleted: false,
         goneAt: Infinity,
-        hasOldestAnswers: this.joining === 'dns' && this.#rng() < 0.2,
+        dnsAge: this.joining === 'dns' ? pick(this.#rng, [0, 1, undefined, undefined]) : undefined,
         up: true,
         busyUntil: 0,
         hasMet: false,

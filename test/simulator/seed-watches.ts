@@ -124,7 +124,7 @@ export class SeedWatches {
     const { clock, rng, places, dnsCacheMs } = this.#world
     const cached = this.#caches.get(place)
     if (cached !== undefined && clock.now < cached.until) return cached.addresses
-    const madeAt = clock.now - (place.hasOldestAnswers ? 1 : rng()) * dnsCacheMs
+    const madeAt = clock.now - (place.dnsAge ?? rng()) * dnsCacheMs
     const addresses = places.listedAt(madeAt)
     this.#caches.set(place, { addresses, until: clock.now + rng() * (madeAt + dnsCacheMs - clock.now) })
     return addresses

@@ -17,16 +17,6 @@ import {
   sleptOverIt,
 } from './scenarios.ts'
 
-const quorum = {
-  electorate: 'quorum',
-  mode: 'safety',
-  faults: ['restart', 'massRestart', 'crashArbiter', 'pausedArbiter', 'partition', 'weather', 'manyPauses'],
-} as const
-const leases = {
-  mode: 'safety',
-  nodes: 5,
-  faults: ['slowPlace', 'slowPlace', 'muteArbiter', 'pausedArbiter'],
-} as const
 const firewalls = {
   mode: 'safety',
   electorate: 'quorum',
@@ -40,35 +30,6 @@ const firewalls = {
 export const mutations: readonly KnownMutation[] = [
   ...rollMutations,
   // elections
-  {
-    rule: 'a vote is kept before it is given',
-    file: 'election/voter.ts',
-    find: 'seat.turn === 0 || isVoteStored(state)',
-    replace: 'true',
-    plan: quorum,
-    seed: 28,
-  },
-  {
-    rule: 'an elector that starts again knows what it voted',
-    file: 'election/seat.ts',
-    find: 'election.term = Math.max(election.term, stored.term)',
-    replace: '',
-    also: { find: 'stored.term > (election.voted?.term ?? 0)', replace: 'false' },
-    plan: quorum,
-    seed: 28,
-  },
-  {
-    rule: 'one vote a term',
-    file: 'election/voter.ts',
-    find: '(again || term > (voted?.term ?? 0)) && ',
-    replace: '',
-    plan: {
-      mode: 'safety',
-      nodes: 5,
-      faults: ['weather', 'arbiterLeaves', 'crashArbiter', 'partition', 'slowPlace', 'newRoot'],
-    },
-    seed: 1,
-  },
   {
     rule: 'a promise to one arbiter binds against another',
     file: 'state/promises.ts',
@@ -91,14 +52,6 @@ export const mutations: readonly KnownMutation[] = [
     seed: 0,
   },
   {
-    rule: 'the lease counts from the sending of a beat',
-    file: 'election/leadership.ts',
-    find: '{ sentAt, profile: profileWith(state, id), stored }',
-    replace: '{ sentAt: step.now, profile: profileWith(state, id), stored }',
-    plan: leases,
-    seed: 0,
-  },
-  {
     rule: 'the lease needs a majority that acknowledges (CheckQuorum)',
     file: 'election/leadership.ts',
     find: ' && isQuorum(roll, (other) => endOf(acked.get(other)) >= end)',
@@ -117,13 +70,6 @@ export const mutations: readonly KnownMutation[] = [
     file: 'election/follow-leader.ts',
     find: 'compareLeaderClaims(claim, previous) > 0',
     replace: 'compareLeaderClaims(claim, previous) !== 0',
-    seed: 0,
-  },
-  {
-    rule: 'who has not joined takes no part in elections',
-    file: 'state/electorate.ts',
-    find: ' && state.joined',
-    replace: '',
     seed: 0,
   },
   // what is known of others
@@ -170,13 +116,6 @@ export const mutations: readonly KnownMutation[] = [
     replace: '',
     plan: { nodes: 16, faults: ['newChild', 'edits'] },
     seed: 0,
-  },
-  {
-    rule: 'who joins waits for its first sync',
-    file: 'core.ts',
-    find: 'if (root && !expectPeers) {',
-    replace: 'if (root) {',
-    seed: 2,
   },
   {
     rule: 'registries that differ are repaired (anti-entropy)',

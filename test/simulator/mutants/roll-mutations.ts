@@ -1,7 +1,7 @@
 import type { KnownMutation } from './known-mutation.ts'
 import * as scenes from './roll-scenes.ts'
 
-/** Each rule of seats, rolls and foundings, turned off. */
+/** The rules of votes, seats, rolls and foundings that have a scene, each turned off. */
 export const rollMutations: readonly KnownMutation[] = [
   {
     rule: 'a quorum is more than half of the seats',
@@ -98,7 +98,7 @@ export const rollMutations: readonly KnownMutation[] = [
     file: 'election/founding.ts',
     find: 'return namedMachines(state).includes(own)',
     replace: 'return true',
-    scenario: scenes.listedHostsReplaced,
+    scenario: scenes.unlistedFounder,
     seed: 0,
   },
   {
@@ -131,13 +131,13 @@ export const rollMutations: readonly KnownMutation[] = [
     find: 'state.election.seeds?.askedAt ?? now',
     replace: 'now',
     scenario: scenes.lateName(30_000),
-    seed: 4,
+    seed: 2,
   },
   {
     rule: 'a founding counts when all founders have stored it',
-    file: 'state/roll.ts',
-    find: 'if (isFounding === true)',
-    replace: 'if (false)',
+    file: 'election/change-roll.ts',
+    find: 'return isQuorum(roll, ',
+    replace: 'return isQuorum({ ...roll, isFounding: false }, ',
     scenario: scenes.slowFounder,
     seed: 0,
   },
@@ -155,6 +155,55 @@ export const rollMutations: readonly KnownMutation[] = [
     find: 'this.election.isInvited = isInvited',
     replace: '',
     scenario: scenes.loneNewcomer('invitation'),
+    seed: 0,
+  },
+  {
+    rule: 'a vote is kept before it is given',
+    file: 'election/voter.ts',
+    find: 'seat.turn === 0 || isVoteStored(state)',
+    replace: 'true',
+    scenario: scenes.lateRequest,
+    seed: 0,
+  },
+  {
+    rule: 'an elector that starts again knows what it voted',
+    file: 'election/seat.ts',
+    find: 'election.term = Math.max(election.term, stored.term)',
+    replace: '',
+    also: { find: 'stored.term >= (election.voted?.term ?? 1)', replace: 'false' },
+    scenario: scenes.lateRequest,
+    seed: 0,
+  },
+  {
+    rule: 'one vote a term',
+    file: 'election/voter.ts',
+    find: '(again || term > (voted?.term ?? 0)) && ',
+    replace: '',
+    scenario: scenes.lateRequest,
+    seed: 0,
+  },
+  {
+    rule: 'the lease counts from the sending of a beat',
+    file: 'election/leadership.ts',
+    find: '{ sentAt, profile: profileWith(state, id), stored }',
+    replace: '{ sentAt: step.now, profile: profileWith(state, id), stored }',
+    scenario: scenes.lateAnswers,
+    seed: 0,
+  },
+  {
+    rule: 'who has not joined takes no part in elections',
+    file: 'state/electorate.ts',
+    find: ' && state.joined',
+    replace: '',
+    scenario: scenes.restartBesideHolder,
+    seed: 0,
+  },
+  {
+    rule: 'who joins waits for its first sync',
+    file: 'core.ts',
+    find: 'if (root && !expectPeers) {',
+    replace: 'if (root) {',
+    scenario: scenes.restartBesideHolder,
     seed: 0,
   },
 ]

@@ -1,6 +1,9 @@
 // Each scene needs one rule of the roll. Without that rule, a law throws.
 import type { SimulatedActor } from '../actor.ts'
 import { endMachine } from '../faults/machine-faults.ts'
+import { disturb } from '../faults/network-faults.ts'
+import { cut } from '../network.ts'
+import type { Place } from '../places.ts'
 import { between } from '../rng.ts'
 import { Scene } from '../scene.ts'
 import type { SimulationOptions } from '../simulation-options.ts'
@@ -112,6 +115,41 @@ export const voterRestarts = sceneOf(3, {}, (scene) => {
   scene.restart(scene.others(former, arbiter)[0]!)
 })
 
+/** That voter has a slow disk and loses power. The former arbiter's request for the same term then reaches it late. */
+export const lateRequest = sceneOf(3, {}, (scene) => {
+  const { simulation } = scene
+  const [former, next, voter] = trio(scene)
+  const mendDisk = simulation.disks.slowDown(voter.place, 2_000)
+  const mend = scene.isolate([former])
+  scene.until(() => scene.arbiters.some((root) => root !== former))
+  if (scene.arbiter !== next) return
+  const { term } = next.core.election
+  scene.isolate([next])
+  simulation.crash(voter, true)
+  mendDisk()
+  mend()
+  const again = scene.restart(voter)
+  scene.until(() => again.core.joined && again.core.registry.hasRoot(former.id) && again.core.seat?.turn !== 0)
+  scene.isolate([again])
+  scene.wait(simulation.profile.lease)
+  const message = { type: 'vote', term, inc: former.inc, claim: null, roll: former.core.election.roll } as const
+  simulation.give(again, { type: 'message', from: former.id, via: 'stream', message })
+})
+
+/** The arbiter's answers come late, and then nobody hears it any more. */
+export const lateAnswers = sceneOf(3, {}, ({ simulation, arbiter: { place } }) => {
+  const late = { loss: 0, duplication: 0, delay: 1_800 }
+  disturb(simulation, { weather: (_, to) => (to === place ? late : undefined) })
+  simulation.clock.after(2_000, () => disturb(simulation, { weather: (from) => (from === place ? cut : undefined) }))
+})
+
+/** The arbiter of one machine is restarted at once, while another program holds the name. */
+export const restartBesideHolder = sceneOf(2, { joining: 'machine' }, (scene) => {
+  scene.passNameTo(scene.others(scene.arbiter)[0]!)
+  scene.simulation.pause(scene.holder, 1_000)
+  scene.restart(scene.arbiter)
+})
+
 /** Two of three pods are cut off, and the name no longer lists them. */
 export const unlistedPods = sceneOf(3, { joining: 'dns' }, (scene) => {
   const [a, b] = trio(scene)
@@ -128,8 +166,9 @@ export const lateName = (frozenMs: number): Scenario =>
   sceneOf(1, { joining: 'dns', dnsCacheMs: 30_000 }, (scene) => {
     const { arbiter: first, simulation } = scene
     scene.wait(30_000)
-    first.place.hasOldestAnswers = true
+    first.place.dnsAge = 1
     const added = scene.start(2)
+    for (const { place } of added) place.dnsAge = 0
     scene.until(() => added.every(({ core }) => core.election.roll?.seats.length === 3 && !core.election.roll.before))
     scene.isolate([first], { rejects: true })
     scene.wait(2_500)
@@ -147,6 +186,21 @@ export const listedHostsReplaced = sceneOf(5, { joining: 'list' }, (scene) => {
   scene.wait(10_000)
   scene.isolate(stopped)
   for (const root of stopped) scene.restart(root, { losesFiles: true })
+})
+
+/** The listed hosts lose their files, and hear an older host that is not listed better than each other. */
+export const unlistedFounder = sceneOf(4, { joining: 'list' }, (scene) => {
+  const { simulation } = scene
+  const [unlisted] = scene.others().filter(({ place }) => !place.isNamed)
+  const listed = scene.others(unlisted!).map((root) => scene.restart(root, { losesFiles: true }))
+  const areApart = (...ends: Place[]): boolean => !ends.includes(unlisted!.place)
+  const mend = disturb(simulation, { weather: (from, to) => (areApart(from, to) ? cut : undefined) })
+  scene.wait(AFTERMATH_MS)
+  mend()
+  for (const { place } of listed) endMachine(simulation, place, 'leave')
+  scene.wait(10_000)
+  scene.isolate(listed)
+  for (const root of listed) scene.restart(root, { losesFiles: true })
 })
 
 /** All listed hosts lose their files, and found again. One has a slow disk. */
