@@ -12,7 +12,6 @@ export class Contenders {
   #longestPause = 0
   #idleSince: number | undefined
   readonly #simulation: Simulation
-  readonly #replicas: number | undefined
   /** The id of each caller's claim. */
   readonly #calls = new Map<SimulatedActor, number>()
   readonly #workers = new Set<SimulatedActor>()
@@ -25,9 +24,8 @@ export class Contenders {
   }
   #lastId = FIRST_ID
 
-  constructor(simulation: Simulation, replicas?: number) {
+  constructor(simulation: Simulation) {
     this.#simulation = simulation
-    this.#replicas = replicas
     this.#idleSince = simulation.now
     simulation.watchers.add(this.#watcher)
   }
@@ -71,7 +69,7 @@ export class Contenders {
     clock.after(between(rng, 1, 100), () => {
       if (lost !== undefined) this.#simulation.give(actor, { type: 'unclaim', ids: [lost] })
       if (this.#calls.get(actor) === id)
-        this.#simulation.give(actor, { type: 'claim', id, name: 'job', replicas: this.#replicas })
+        this.#simulation.give(actor, { type: 'claim', id, name: 'job' })
     })
   }
 

@@ -10,7 +10,7 @@ export function describeScenes(seeds: readonly number[]): void {
     })
 
     // Some rules share a scene.
-    test.each([...new Map(rollMutations.map((one) => [one.scenario, one])).values()])('no law breaks where it matters that $rule', ({ scenario }) => {
+    test.each([...new Map(rollMutations.map((one) => [one.scenario, one])).values()])('no law breaks in the scene of the rule: $rule', ({ scenario }) => {
       expect(scenario!(seed, undefined)).toBeUndefined()
     })
   })

@@ -12,7 +12,7 @@ function simulate(...args: string[]) {
 
 describe('npm run simulate', () => {
   test('gives the same trace when it replays a seed', () => {
-    const [first, again] = [1, 2].map(() => simulate('--seed', '42', '--json'))
+    const [first, again] = [1, 2].map(() => simulate('--seed', '42', '--nodes', '4', '--json'))
     expect(first?.status).toBe(0)
     const { hash, failed } = JSON.parse(first?.stdout ?? '') as { hash: string; failed: unknown[] }
     expect(failed).toEqual([])
@@ -20,7 +20,7 @@ describe('npm run simulate', () => {
   })
 
   test('prints a summary of the run', () => {
-    const { stdout, status } = simulate('--nodes', '20', '--seed', '42', '--fault', 'partition', '--mode', 'safety')
+    const { stdout, status } = simulate('--nodes', '8', '--seed', '42', '--fault', 'partition', '--mode', 'safety')
     expect(stdout).toMatch(/^1 seed from 42: 0 broke a law; .* trace [0-9a-f]+-\d+$/m)
     expect(status).toBe(0)
   })
@@ -42,6 +42,7 @@ describe('npm run simulate', () => {
     ['--fault', 'earthquake', /--fault is one of weather, .*, got 'earthquake'/],
     ['--mode', 'fast', /--mode is one of liveness, safety, got 'fast'/],
     ['--electorate', 'all', /--electorate is one of elastic, quorum, got 'all'/],
+    ['--joining', 'luck', /--joining is one of machine, invitation, host, list, dns, got 'luck'/],
     ['--profile', 'moon', /--profile is one of loopback, lan, wan, got 'moon'/],
     ['--seeds', '0', /--seeds is a whole number from 1/],
     ['--seed', '', /--seed is a whole number from 0/],

@@ -22,7 +22,7 @@ const OTHER_FAULTS = [
 
 /**
  * Callers are split, moved, killed, replaced and rolled out, with right and wrong seeds, while never more than `replicas`
- * of them live. In the end, somebody must work.
+ * of them live. Each side resets the roll at once, so only their votes keep the work from running twice. In the end, somebody must work.
  */
 export const randomReplicas: Scenario = (seed, core) => {
   const rng = seeded(seed ^ 0x7e91)

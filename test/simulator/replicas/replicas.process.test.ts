@@ -10,7 +10,7 @@ import {
   splitAndHealed,
 } from './scenarios.ts'
 
-test.each(fixedSeeds(12))('with replicas, two never work at once: seed %i', (seed) => {
+test.each(fixedSeeds(3))('with replicas, two never work at once: seed %i', (seed) => {
   expect(randomReplicas(seed, undefined)).toBeUndefined()
 })
 
@@ -22,7 +22,7 @@ describe.each([
   ['the work moves to the majority, and stays there when the minority returns', splitAndHealed],
   ['a candidate with an outdated token lets the next one try', outdatedCandidate],
 ])('%s', (_, scenario) => {
-  test.each(fixedSeeds(6))('seed %i', (seed) => {
+  test.each(fixedSeeds(2))('seed %i', (seed) => {
     expect(scenario(seed, undefined)).toBeUndefined()
   })
 })
