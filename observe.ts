@@ -31,6 +31,7 @@ export type {
   DialSnapshot,
   DiscoverySnapshot,
   ElectionSnapshot,
+  ElectorSnapshot,
   EndedSnapshot,
   LeadershipSnapshot,
   MemberSnapshot,

@@ -132,7 +132,13 @@ function encode(seat: StoredSeat, { name, peerId }: Owner): string {
       .map((one) => one.name)
       .slice(0, MAX_ELECTORS)
       .sort() ?? []
-  const votes = { roll, settled: hasSeat(seat.roll, id), term, offset, candidate: null }
+  const votes = {
+    roll,
+    settled: hasSeat(seat.roll, id) && seat.roll?.isFounding !== true,
+    term,
+    offset,
+    candidate: null,
+  }
   const body = JSON.stringify({ version: 1, elector: name, ...votes, seat, holder: peerId })
   return `${body}\n${checksum(body)}\n`
 }

@@ -32,7 +32,7 @@ test('events report links, actors, deaths and their accusers, and a snapshot sho
   expect(members.filter(({ root }) => root === id).map(({ version }) => version)).toEqual(['7.1', '7.1', '7.1'])
   expect(members.filter(({ linked }) => linked).map((member) => member.id)).toEqual([id])
   expect(links).toEqual([{ name: 'ship', id }])
-  expect(election).toMatchObject({ mode: 'elastic', role: 'arbiter', committee: [mesh.actor.id, id] })
+  expect(election).toMatchObject({ mode: 'elastic', role: 'arbiter', committee: [mesh.actor.id] })
   expect(counters['refusedMessages']).toBe(0)
   expect(counts).toMatchObject({ actors: 4, roots: 2, links: 1 })
   ship.kill('SIGKILL')
