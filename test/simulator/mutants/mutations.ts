@@ -1,5 +1,6 @@
 import type { KnownMutation } from './known-mutation.ts'
 import { rollMutations } from './roll-mutations.ts'
+import { founderCutOff, rejectedHolder } from './roll-scenes.ts'
 import {
   accusedSurvivor,
   backAgain,
@@ -146,7 +147,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'if (now + timerSlack >= liveness.nextProbeAt) probeNext(step)',
     replace: 'if (now >= liveness.nextProbeAt) liveness.nextProbeAt = now + state.profile.probe.interval',
     plan: { faults: ['powerLoss', 'edits'] },
-    seed: 51,
+    seed: 0,
   },
   {
     rule: 'a suspicion comes true in the end',
@@ -168,7 +169,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'if (suspicion.since + suspicionTimeout(state, suspicion) < suspicion.deadline) schedule(step, suspicion)',
     replace: 'continue',
     scenario: lostPower,
-    seed: 3,
+    seed: 2,
   },
   {
     rule: 'among a few who is answered refutes, also while the others are silent',
@@ -176,7 +177,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'health.cutOff && !(isSmallMesh(state) && isAnsweredAtTimes(state))',
     replace: 'health.cutOff',
     scenario: accusedSurvivor,
-    seed: 3,
+    seed: 2,
   },
   {
     rule: 'who hears nobody gives all others up at one moment',
@@ -303,7 +304,8 @@ export const mutations: readonly KnownMutation[] = [
     file: 'leases/claims.ts',
     find: 'now < expiryOf(state, claim)) continue',
     replace: 'true) continue',
-    seed: 1,
+    scenario: founderCutOff,
+    seed: 0,
   },
   {
     rule: 'a telling of claims that was overtaken by a later one is left out',
@@ -344,7 +346,7 @@ export const mutations: readonly KnownMutation[] = [
     find: "end?.state === 'left' && ",
     replace: 'end !== undefined && ',
     plan: firewalls,
-    seed: 4,
+    seed: 1,
   },
   {
     rule: 'refusals free no claim',
@@ -353,8 +355,8 @@ export const mutations: readonly KnownMutation[] = [
     replace: `const before = state.registry.get(input.peerId)
       links.onDialled(step, input.peerId, input.outcome)
       if (before && !state.registry.get(input.peerId)) claims.sendLastRenewal(step, before.peerId, before.inc)\n`,
-    plan: firewalls,
-    seed: 14,
+    scenario: rejectedHolder,
+    seed: 0,
   },
   {
     rule: 'a root is declared dead for refusals only once',

@@ -143,6 +143,12 @@ export const lateAnswers = sceneOf(3, {}, ({ simulation, arbiter: { place } }) =
   simulation.clock.after(2_000, () => disturb(simulation, { weather: (from) => (from === place ? cut : undefined) }))
 })
 
+/** A firewall rejects all packets of the holder, which is not the arbiter. */
+export const rejectedHolder = sceneOf(3, {}, (scene) => {
+  scene.passNameTo(scene.others(scene.arbiter)[0]!)
+  scene.isolate([scene.holder], { rejects: true })
+})
+
 /** The arbiter of one machine is restarted at once, while another program holds the name. */
 export const restartBesideHolder = sceneOf(2, { joining: 'machine' }, (scene) => {
   scene.passNameTo(scene.others(scene.arbiter)[0]!)

@@ -6,15 +6,17 @@ import type { Place } from '../places.ts'
 import { rootName } from '../plan.ts'
 import { settledBreaches } from '../settled.ts'
 import { Simulation } from '../simulation.ts'
-import type { CoreUnderTest } from '../simulation-options.ts'
+import type { CoreUnderTest, SimulationOptions } from '../simulation-options.ts'
 import { Broken } from '../laws/law.ts'
+import { registryLaws } from '../laws/registry-laws.ts'
 
 /** A run made for one rule; gives how a law was broken, if it was. */
 export type Scenario = (seed: number, core: CoreUnderTest | undefined) => Broken | undefined
 
 /** Halves that know each other from seeds which are gone for good: nobody shows them to each other again. */
 export const seedsGone: Scenario = (seed, core) => {
-  const simulation = meshOf(8, seed, core, 3)
+  // The seeds are a majority of the electors, so there will be no arbiter.
+  const simulation = meshOf(8, seed, core, { joining: 'list', laws: [registryLaws] })
   const [first, second, third, ...others] = simulation.roots()
   const left = new Set(others.slice(0, 2).map(({ place }) => place))
   const halves: Disturbance = { weather: (from, to) => (left.has(from) === left.has(to) ? undefined : cut) }
@@ -175,7 +177,7 @@ export const backAgain: Scenario = (seed, core) => {
 
 /** A firewall rejects all packets between two of five roots, for a minute. */
 export const rejected: Scenario = (seed, core) => {
-  const simulation = meshOf(5, seed, core, 1)
+  const simulation = meshOf(5, seed, core, { seeds: 1 })
   const pair = simulation.roots().slice(-2)
   const refuses = (...ends: Place[]): boolean => pair.every(({ place }) => ends.includes(place))
   simulation.network.disturb({ weather: (from, to) => (refuses(from, to) ? cut : undefined), refuses })
@@ -258,12 +260,12 @@ function competeAfterRestart(simulation: Simulation, { id }: SimulatedActor): un
   simulation.clock.runUntil(simulation.now + 40_000)
 }
 
-function meshOf(roots: number, seed: number, core: CoreUnderTest | undefined, seeds?: number): Simulation {
+function meshOf(roots: number, seed: number, core: CoreUnderTest | undefined, more?: Partial<SimulationOptions>): Simulation {
   const simulation = new Simulation({
     seed,
     traced: false,
     ...(core === undefined ? {} : { core }),
-    ...(seeds === undefined ? {} : { seeds }),
+    ...more,
   })
   for (let index = 0; index < roots; index++) simulation.clock.at(index, () => simulation.startRoot(`r${index}`))
   simulation.clock.runUntil(15_000)
