@@ -28,7 +28,7 @@ describe('a plan that breaks a law', () => {
   test('shrinks to what is needed: one crash and those who see it', () => {
     const { law } = runPlan(plan, { laws })
     expect(law).toBe(title)
-    const { plan: small, kept, outcome } = shrink(plan, title, { laws })
+    const { plan: small, kept, outcome } = shrink(plan, title, { laws, within: Infinity })
     expect(outcome.law).toBe(title)
     expect(only(plan, kept)).toEqual(small)
     expect(small.happenings.filter(({ what }) => what === 'crashRoot')).toHaveLength(1)
@@ -46,7 +46,9 @@ describe('a plan that breaks a law', () => {
   test('is told with its number, how to replay it, and what of it is enough', () => {
     const text = report(plan, title, { laws })
     expect(text).toContain('seed 1 breaks: nobody is ever called dead')
-    expect(text).toMatch(/npm run simulate -- --seed 1 --mode liveness --joining invitation --fault crashRoot,newRoot,edits --keep [\d,]+$/m)
+    expect(text).toMatch(
+      /npm run simulate -- --seed 1 --mode liveness --joining invitation --fault crashRoot,newRoot,edits --keep [\d,]+$/m,
+    )
     expect(text).toMatch(/^ {2}\d+\.\d{3} s crashRoot$/m)
   })
 })

@@ -31,7 +31,9 @@ export function upgrade(
     else simulation.crash(old)
     scene.until(() => !old.running)
     scene.wait(between(rng, 0, lease))
-    const next = simulation.startRoot(`new ${old.id}`, { place: old.place, name: old.name, isUpgraded: true })
+    // Its machine's address book has the others.
+    const peers = scene.others().map(({ id, address }) => ({ peerId: id, addrs: [address], eager: true }))
+    const next = simulation.startRoot(`new ${old.id}`, { place: old.place, name: old.name, peers, isUpgraded: true })
     scene.until(() => next.core.joined)
     scene.wait(between(rng, 0, pick(rng, [1, 10])! * lease))
   }

@@ -249,7 +249,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'return fromChild && kept.record.parent === undefined',
     replace: 'return false',
     scenario: backAgain,
-    seed: 3,
+    seed: 5,
   },
   {
     rule: 'who was stopped gives others more time on waking',

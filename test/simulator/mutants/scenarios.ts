@@ -260,7 +260,12 @@ function competeAfterRestart(simulation: Simulation, { id }: SimulatedActor): un
   simulation.clock.runUntil(simulation.now + 40_000)
 }
 
-function meshOf(roots: number, seed: number, core: CoreUnderTest | undefined, more?: Partial<SimulationOptions>): Simulation {
+function meshOf(
+  roots: number,
+  seed: number,
+  core: CoreUnderTest | undefined,
+  more?: Partial<SimulationOptions>,
+): Simulation {
   const simulation = new Simulation({
     seed,
     traced: false,
