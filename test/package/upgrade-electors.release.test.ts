@@ -2,6 +2,7 @@
 // Three hosts of the last release are upgraded in turn. The work never runs twice, and the mesh ends with a roll.
 import { randomBytes } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
+import { profiles } from '../../discovery/records/profile.ts'
 import type { RunOptions } from '../../index.ts'
 import type { ElectionSnapshot } from '../../observe.ts'
 import { block } from '../hosts/support/firewall.ts'
@@ -91,7 +92,7 @@ describe.skipIf(whyNoNetwork() !== undefined)('a rolling upgrade (needs root)', 
     for (const host of machines.hosts) await hosts.start(host, 'old')
     await hosts.untilWorking()
 
-    for (const host of machines.hosts.toReversed()) {
+    for (const host of machines.hosts) {
       await stop(hosts.running.get(host)!)
       await hosts.start(host, 'new')
       await hosts.untilElected(host, ({ committee, waits }) => committee.length === 3 && waits === null)
@@ -101,6 +102,11 @@ describe.skipIf(whyNoNetwork() !== undefined)('a rolling upgrade (needs root)', 
     const hasRoll = ({ mode, electors = [] }: ElectionSnapshot): boolean =>
       electors.filter(({ id, address }) => id !== null && (address !== null || mode === 'quorum')).length === 3
     for (const host of machines.hosts) await hosts.untilElected(host, hasRoll)
+
+    // Each stop hands the claims over. A declared elector first abstains for a lease, and may miss that.
+    const moments = hosts.work().map(({ at }) => at)
+    const pauseMs = Math.max(...moments.slice(1).map((at, index) => at - moments[index]!))
+    expect(pauseMs).toBeLessThan(options.arbiter === undefined ? profiles.lan.claimLease : RECOVERY_MS)
 
     const holder = await hosts.untilWorking()
     const others = machines.hosts.filter((host) => host !== holder)

@@ -37,7 +37,8 @@ export function onVote(step: Step, from: string, request: Vote): void {
   if (seat === undefined || seat.turn === 0 || isVoteStored(state))
     return answer(step, from, request, { granted: true })
   seat.waiting.set('vote', { from, message: request })
-  answer(step, from, request, { granted: false, isWriting: true })
+  // The last release has no rounds, and would take this for a refusal.
+  if (request.round !== undefined) answer(step, from, request, { granted: false, isWriting: true })
 }
 
 /** Acknowledges a heartbeat, promising not to vote for another candidate for one lease. */
