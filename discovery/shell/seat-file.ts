@@ -20,7 +20,7 @@ import {
 import * as v from '../../node/input/shapes.ts'
 import { isRunning, ownStartTime, pidScope } from '../../node/system/platform.ts'
 import { storedSeatShape } from '../core/state/roll-shape.ts'
-import { type FoundSeat, isPrivate, type StoredSeat } from '../core/state/seat-state.ts'
+import { type FoundSeat, isOwnLoneRoll, isPrivate, type StoredSeat } from '../core/state/seat-state.ts'
 
 /*
  * A machine's seat is the file `seat/<turn>.<holder>/seat.json`. A root takes it by renaming the folder. Only one of
@@ -57,20 +57,25 @@ export async function openSeatFile(
   peerId: string,
 ): Promise<SeatFile | 'memory'> {
   if (folder === undefined) return 'memory'
+  const file = new MachineSeat(folder, peerId)
   try {
-    const file = new MachineSeat(folder, peerId)
     file.found = await file.take('')
-    return file
   } catch (error) {
     if (!isDenied(error)) throw error
     areaLog('discovery').debug(`no seat can be kept in ${folder}: ${describeError(error)}`)
-    return await openSeatFile(others, peerId)
+    const { seen } = file
+    if (seen?.roll === undefined || isOwnLoneRoll(seen)) return await openSeatFile(others, peerId)
+    // A second seat would replace this one, which would elect by its old roll once it can be written again.
+    file.found = { stored: seen, turn: 0 }
   }
+  return file
 }
 
 class MachineSeat implements SeatFile {
   readonly path: string
   found!: FoundSeat
+  /** What the last attempt to take it has read. */
+  seen: StoredSeat | undefined
   readonly #peerId: string
   #turn = 0
   #isFlushed = false
@@ -114,6 +119,7 @@ class MachineSeat implements SeatFile {
     const folder = join(this.path, name)
     const [turn, holder, ...process] = name.split('.')
     const seen = await readSeat(folder)
+    this.seen = seen
     const hasEnded = await hasProcessEnded(folder, process, seen)
     if (!hasEnded && holder !== from && seen !== undefined) return { stored: seen, turn: 0, holder }
     if (seen === undefined && !existsSync(folder)) return undefined

@@ -203,6 +203,19 @@ describe.runIf(canMount)('a state folder that cannot be written (needs root)', (
     },
   )
 
+  test('makes no second seat beside one with a roll that has become read-only', async () => {
+    await using disk = await mountSmallDisk(join(runtime.path, 'disk'))
+    const folders = [join(disk.path, 'seat'), folder()]
+    const first = await open('a', folders)
+    const seats = [{ id: first.found.stored.id, name: 'a', at: [] }]
+    const roll = { term: 7, serial: 0, seats, isNamed: false, profile: 'lan' } as const
+    await first.write({ ...first.found.stored, roll })
+    await first.close()
+    const [enter, ...args] = disk.command
+    execFileSync(enter!, [...args, 'mount', '-o', 'remount,ro', join(runtime.path, 'disk')])
+    expect(await open('b', folders)).toMatchObject({ path: folders[0], found: { stored: { roll }, turn: 0 } })
+  })
+
   test('keeps the seat and its last vote when its disk has filled up since', async () => {
     await using disk = await mountSmallDisk(join(runtime.path, 'disk'))
     const folders = [join(disk.path, 'seat'), folder()]
