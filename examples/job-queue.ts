@@ -1,6 +1,7 @@
 // A job queue whose dispatcher (the desk) is a singleton: it runs in one program, and moves when that is lost.
 //   node examples/job-queue.ts worker --listen /ip4/0.0.0.0/tcp/4001     on each host; omit --listen on one machine
 //   node examples/job-queue.ts customer --jobs 40                        anywhere in the mesh
+// The desk outlives the loss of any host if three hosts listen, because most of them must elect the arbiter.
 // The customer resubmits each job until it has a result, so every job runs at least once. It counts only once: the
 // customer's ledger keeps the first result, and rejects results ordered by a replaced desk.
 import { parseArgs } from 'node:util'

@@ -16,11 +16,9 @@ export interface Stage {
   lose(program: Program, host: number): void
 }
 
-/** @param warning a line of stderr that may appear */
-async function expectExit(program: Program, warning?: RegExp): Promise<void> {
+async function expectExit(program: Program): Promise<void> {
   const exit = await program.waitForExit(LIMIT)
-  const stderr = program.stderr.filter((line) => warning?.test(line) !== true)
-  expect({ ...exit, stderr }).toEqual({ code: 0, signal: null, stderr: QUIET })
+  expect({ ...exit, stderr: program.stderr }).toEqual({ code: 0, signal: null, stderr: QUIET })
 }
 
 /** Ends programs in order, as an operator does. */
@@ -95,8 +93,7 @@ export async function queueJobs(stage: Stage): Promise<void> {
   await using customer = await stage.start('job-queue', ['customer', '--jobs', '30'], 2)
   await customer.waitForLine(/^job 5:/, LIMIT)
   stage.lose(arbiter, 0)
-  // A host that is cut off goes on with its own desk. If it is the invitation's seed, the others warn of that.
-  await expectExit(customer, /'desk' may have a second holder, because .* misses the root at /)
+  await expectExit(customer)
   const results = customer.stdout.filter((line) => line.startsWith('job ')).toSorted()
   expect(results).toEqual(Array.from({ length: 30 }, (_, i) => `job ${i + 1}: ${(i + 1) ** 2}`).toSorted())
   expect(customer.stdout.at(-1)).toMatch(/^30 jobs are done, each of them once, by 2 desks \(\d+ results refused\)$/)
