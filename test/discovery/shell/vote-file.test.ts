@@ -215,6 +215,7 @@ describe('a vote file of the last release', () => {
     ['an elector', votes, { roll: names, settled: true }],
     ['a root without a seat on the roll', { ...votes, id: 'another' }, { roll: names, settled: false }],
     ['a root that knows no roll', { ...votes, roll: undefined }, { roll: [], settled: false }],
+    ['a founder', { ...votes, roll: { ...votes.roll!, isFounding: true } }, { roll: names, settled: false }],
   ])('is still what %s writes, so that it can go back', async (_, stored, expected) => {
     const file = await openFor('a')
     await file.write(stored)
