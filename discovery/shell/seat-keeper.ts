@@ -1,3 +1,4 @@
+import { SLOW_CODE } from '../../node/actor/log.ts'
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { describeError, type ActorRef } from '../../node/errors/errors.ts'
 import type { Input } from '../core/state/input.ts'
@@ -24,7 +25,8 @@ export class SeatKeeper {
   async write(stored: StoredSeat, slowMs: number): Promise<void> {
     const began = performance.now()
     const isSaved = await this.#attempt(async (file) => await writeIfHeld(file, stored))
-    if (performance.now() - began > slowMs) this.#warn('is slow, so elections take longer: use a faster disk')
+    if (performance.now() - began > slowMs)
+      this.#warn(`is slow, so elections take longer: use a faster disk ${SLOW_CODE}`)
     this.#feed({ type: 'persisted', isSaved: isSaved === true })
   }
 

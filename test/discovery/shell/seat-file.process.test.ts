@@ -183,6 +183,7 @@ describe('the keeper of a seat', () => {
     await keeper.write(stored, Infinity)
     expect(inputs).toMatchObject([{ isSaved: true }, { isSaved: false }])
     expect(warnings).toEqual(['is slow', 'fails'].map((how) => expect.stringContaining(`${folder()}, which ${how}`)))
+    expect(warnings[0]).toMatch(/\[SLOW\]$/)
   })
 })
 
