@@ -86,7 +86,7 @@ let lastId = 0
  * Holders keep their names when the arbiter changes. A new arbiter grants free names only after a grace period (6, 12
  * and 40 s). Only the side of a partition with a majority of the electors has an arbiter, so a name never has two holders.
  *
- * A claim that gets no answer warns after 3, 6 or 15 s and then each minute, and goes on waiting. The warning names the
+ * A claim that gets no answer warns within 4.5, 9 or 15 s and then each minute, and goes on waiting. The warning names the
  * electors that are missing, or the actors between which there is no route.
  *
  * @param name 1 to 256 bytes; unrelated to actor names

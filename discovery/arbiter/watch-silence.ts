@@ -11,12 +11,12 @@ import { targetOf } from '../records/actor-info.ts'
 import { LOOK } from '../shell/builtins.ts'
 import type { Discovery } from '../shell/discovery.ts'
 
-/** A silence is reported after two leases, but at the latest after this time. @limit Internal */
+/** A silence is reported after two leases, or three if there is an arbiter, but at the latest after this time. @limit Internal */
 const MAX_SILENCE_MS = 15_000
 /** It is then reported again this often. @limit Internal */
 const REPEAT_MS = 60_000
 /** Silence is counted in checks, so that a pause of this process does not count. */
-const SILENCE_CHECKS = 6
+const CHECKS_A_LEASE = 3
 
 export interface Silence {
   readonly code: 'NO_ARBITER' | 'NO_ROUTE'
@@ -26,7 +26,7 @@ export interface Silence {
 /** Reports that there is no arbiter, or that it does not answer this actor's claims. Returns a function that stops watching. */
 export function watchSilence(discovery: Discovery, report: (silence: Silence) => void): () => void {
   const { state } = discovery
-  const checkMs = Math.min(2 * state.profile.lease, MAX_SILENCE_MS) / SILENCE_CHECKS
+  const checkMs = state.profile.lease / CHECKS_A_LEASE
   const scope = CancelScope.beside(discovery.life)
   let { ackedAt } = state.claims
   let arbiter = state.arbiter?.peerId
@@ -40,7 +40,8 @@ export function watchSilence(discovery: Discovery, report: (silence: Silence) =>
     ackedAt = state.claims.ackedAt
     arbiter = state.arbiter?.peerId
     if (arbiter !== undefined && !mayLackRoute(discovery, arbiter)) return
-    if (++checks % Math.round(REPEAT_MS / checkMs) !== SILENCE_CHECKS) return
+    const due = Math.min((arbiter === undefined ? 2 : 3) * CHECKS_A_LEASE, Math.floor(MAX_SILENCE_MS / checkMs))
+    if (++checks % Math.round(REPEAT_MS / checkMs) !== due) return
     if (arbiter === undefined) void scope.run(reportNoArbiter)
     else report({ code: 'NO_ROUTE', why: explainNoAnswer(discovery, arbiter) })
   }

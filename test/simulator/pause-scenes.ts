@@ -63,6 +63,13 @@ export const PAUSE_SCENES: readonly PauseScene[] = [
   { what: 'pods scale from 3 to 6 to 1', withinMs: ORDERLY_MS, roots: 3, options: PODS, play: scale },
   { what: 'all pods stop and are replaced', withinMs: 25_000, roots: 3, options: PODS, play: replaceAll('leave') },
   { what: 'all pods are killed and replaced', withinMs: 25_000, roots: 3, options: PODS, play: replaceAll('kill') },
+  {
+    what: 'the arbiter stops beside a full disk',
+    withinMs: ORDERLY_MS,
+    roots: 3,
+    options: {},
+    play: stopBesideFullDisk,
+  },
   { what: 'the arbiter is lost, and disks need 2 s', withinMs: 25_000, roots: 3, options: {}, play: loseArbiterSlowly },
   {
     what: 'two of three pods are lost, with resetAfterMs of 20 s',
@@ -100,6 +107,14 @@ function stopAllButOne(scene: Scene): void {
     stop(scene, root)
     scene.wait(pace())
   }
+}
+
+/** The full disk is that of the elector which is next on the roll. */
+function stopBesideFullDisk(scene: Scene): void {
+  const { arbiter, simulation } = scene
+  const next = arbiter.core.election.roll!.seats.find(({ id }) => id !== arbiter.core.seat!.id)!
+  simulation.disks.fill(scene.others().find(({ core }) => core.seat!.id === next.id)!.place)
+  stop(scene, arbiter)
 }
 
 /** Each old pod stops once its successor is in the mesh. */

@@ -50,6 +50,11 @@ function nextChange(step: Step, leadership: Leadership, own: string): Partial<Ro
   if (isEarly && election.retiringSince === undefined) return false
   const chosen = chooseSeats(step, leadership, own)
   const seats = chosen ?? roll.seats
+  if (!idsOf(seats).includes(own) && !leadership.hasTestedDisks) {
+    // A disk may have filled up since the last change. An empty change shows who can store the next.
+    leadership.hasTestedDisks = true
+    return {}
+  }
   if (!sameStrings(idsOf(seats), idsOf(roll.seats))) return { seats, before: roll.seats, isLone: undefined }
   if (!sameStrings(addressesOf(seats), addressesOf(roll.seats))) return { seats }
   if (!roll.isNamed && isNamedBySeeds(state)) return { isNamed: true }

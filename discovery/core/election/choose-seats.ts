@@ -27,12 +27,14 @@ export function nominate(step: Step, leadership: Leadership): string[] {
 export function chooseSeats(step: Step, leadership: Leadership, own: string): readonly Seat[] | undefined {
   const { state, now } = step
   const { roll, nominees, acked, since } = leadership
-  const ready = nominees.filter((id) => answers(step, leadership, id) && isSameRoll(roll, acked.get(id)?.stored))
+  const hasStored = (id: string): boolean => isSameRoll(roll, acked.get(id)?.stored)
+  const ready = nominees.filter((id) => answers(step, leadership, id) && hasStored(id))
   if (state.quorum !== undefined) return chooseDeclared(state, state.quorum, roll.seats, ready)
   const mayVote = eligibility(state, leadership)
   const sitting = roll.seats.map(({ id }) => id).filter(mayVote)
-  const answering = [...sitting.filter((id) => answers(step, leadership, id)), ...ready.filter(mayVote)]
-  const able = answering.toSorted((a, b) => Number(b === own) - Number(a === own))
+  const rankOf = (id: string): number => (id === own ? 0 : hasStored(id) ? 1 : 2)
+  const answering = sitting.filter((id) => answers(step, leadership, id)).sort((a, b) => rankOf(a) - rankOf(b))
+  const able = [...answering, ...ready.filter(mayVote)]
   if (able.length === 0) return sitting.length + nominees.length > 0 ? undefined : [seatOf(state, own)]
   const isLate = (seat: Seat): boolean =>
     !able.includes(seat.id) &&

@@ -25,7 +25,7 @@ function explainMissing(state: CoreState, roll: Roll, missing: readonly Seat[]):
     ({ name, at: [address] }) => `'${name}'${address === undefined ? '' : ` at ${show(address)}`}`,
   )
   const present = seats.filter(({ id }) => holderOf(state, id) !== undefined).length
-  const count = `${present} of ${seats.length} ${seats.length === 1 ? 'elector' : 'electors'} ${present === 1 ? 'answers' : 'answer'}`
+  const count = `${present} of ${seats.length} ${seats.length === 1 ? 'elector' : 'electors'} ${present === 1 || seats.length === 1 ? 'answers' : 'answer'}`
   const [are, them, they] = missing.length === 1 ? ['is', 'it', 'it is'] : ['are', 'them', 'they are']
   const lastResort = state.quorum === undefined ? RESET : 'restart all roots with another arbiter.quorum'
   return `${count}; ${list(names)} ${are} missing. Start ${them}. If ${they} gone for good, ${lastResort}`

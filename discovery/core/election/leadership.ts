@@ -36,6 +36,7 @@ export function beginLeadership(step: Step, token: Token, candidacy: Candidacy):
     isCommittee: kind === 'committee',
     outdatedSince: undefined,
     nominees: [],
+    hasTestedDisks: false,
     metAt: undefined,
     heartbeat: 0,
     sentAt: new Map(),

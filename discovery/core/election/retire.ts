@@ -18,12 +18,11 @@ export function hasRetired(step: Step, since: number, hasWantedRoll: boolean): b
   const deadline = since + RETIRE_LEASES * profile.lease
   if (state.links.size === 0 || !takesPart(state) || election.hasCommittee || now >= deadline) return true
   setTimerBy(step, 'seat', Math.min(deadline, now + profile.heartbeat))
-  const isOnlyMachine = election.machines.size === 1
   // A candidate that gave up now would leave a gap in the terms, and the next arbiter would have to wait out all leases.
   if (election.candidacy?.phase === 'standing') return false
-  if (election.leadership === undefined) return isOnlyMachine || !isCountedOn(step)
+  if (election.leadership === undefined) return election.machines.size === 1 || !isCountedOn(step)
   // The successor can begin the work of `runOnArbiter` at once if it has ended here.
-  return (hasWantedRoll || isOnlyMachine) && (election.works === 0 || now >= since + profile.heartbeat)
+  return hasWantedRoll && (election.works === 0 || now >= since + profile.heartbeat)
 }
 
 /** Whether this root's end would cost a seat that the arbiter has, or is about to give. */

@@ -60,6 +60,8 @@ export interface Leadership {
   outdatedSince: number | undefined
   /** The seats that get heartbeats because the roll has room. */
   nominees: readonly string[]
+  /** Whether it has tested the electors' disks, before it gives up its own seat. */
+  hasTestedDisks: boolean
   /** When it first saw another machine. */
   metAt: number | undefined
   heartbeat: number

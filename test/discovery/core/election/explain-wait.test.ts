@@ -38,7 +38,7 @@ describe('a root that knows the electors', () => {
 
   test('speaks of the only one in the singular', () => {
     expect(waitAmong({}, withRoll({ b: '/dns4/b.example/tcp/4001' }))).toBe(
-      `0 of 1 elector answer; 'b' at b.example:4001 is missing. Start it. If it is gone for good, ${RESET}`,
+      `0 of 1 elector answers; 'b' at b.example:4001 is missing. Start it. If it is gone for good, ${RESET}`,
     )
   })
 

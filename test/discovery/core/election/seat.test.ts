@@ -29,7 +29,7 @@ function elector(stored: Partial<StoredSeat> = {}, found: Partial<FoundSeat> = {
 }
 
 const askVote = (core: CoreHarness, from: 'b' | 'c', term: number): Effect[] =>
-  core.hear(from, { type: 'vote', term, inc: incs[from], claim: null, roll })
+  core.hear(from, { type: 'vote', term, round: 0, inc: incs[from], claim: null, roll })
 
 /** Whether the last answer is a yes, once the disk has done its work. */
 const getsVote = (core: CoreHarness, from: 'b' | 'c', term: number): boolean | undefined =>
