@@ -1,6 +1,6 @@
 import type { KnownMutation } from '../mutants/known-mutation.ts'
 import { randomReplicas } from './play.ts'
-import { orderlyRollout, outdatedCandidate, splitAndHealed } from './scenarios.ts'
+import { loneCaller, orderlyRollout, outdatedCandidate } from './scenarios.ts'
 
 const voting = { file: 'leases/replicas.ts', scenario: randomReplicas }
 const counting = { file: 'leases/tally.ts', scenario: randomReplicas }
@@ -113,7 +113,7 @@ export const replicaMutations: readonly KnownMutation[] = [
     rule: 'a minority gets no candidate',
     find: 'return callers >= majority(replicas)',
     replace: 'return true',
-    scenario: splitAndHealed,
+    scenario: loneCaller,
     seed: 0,
   },
 ]

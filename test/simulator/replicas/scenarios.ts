@@ -89,6 +89,15 @@ export const splitAndHealed: Scenario = (seed, core) => {
   return new Broken('a minority that returns does not displace the holder', `${callers.runs - runs} new runs`)
 }
 
+/** One of three callers has an arbiter of its own. A token from that could displace the holder when they meet. */
+export const loneCaller: Scenario = (seed, core) => {
+  const callers = new Callers({ seed, replicas: 3, profile: 'lan', core })
+  const root = callers.call(callers.startRoot())
+  callers.wait(5_000)
+  const isCandidate = root.core.claims.own.values().some(({ fence }) => fence !== undefined)
+  return isCandidate ? new Broken('a minority gets no candidate', `${root.id} has a token`) : undefined
+}
+
 /** The voters have backed a higher token than those of the first two candidates. */
 export const outdatedCandidate: Scenario = (seed, core) => {
   const callers = new Callers({ seed, replicas: 3, profile: 'lan', core })
