@@ -99,7 +99,7 @@ describe.runIf(canMount)('a full disk (needs root)', () => {
     await b.run('join', await a.invite(first))
     disk.fill('bytes')
     const second = await b.up('b')
-    await first.program.waitForLine("elector 'a' does not vote")
+    await first.program.waitForLine('which fails, so it may not vote')
     await expectMembers(b, 'a', 'b')
     disk.free()
     await eventually('an arbiter is elected', () => a.run('arbiter'), 20_000)
@@ -127,7 +127,7 @@ describe.runIf(canMount)('a full disk (needs root)', () => {
     disk.fill('bytes')
     const second = await b.up('b', before)
     await expectMembers(b, 'a', 'b')
-    await first.program.waitForLine(/elector 'a' does not vote: .*votes\/\w+\.json cannot be written/)
+    await first.program.waitForLine(/which fails, so it may not vote: .*votes\/\w+\.json cannot be written/)
     expect(await arbiter()).toBeNull()
 
     disk.free()
