@@ -68,8 +68,7 @@ export class Contenders {
     this.#calls.set(actor, id)
     clock.after(between(rng, 1, 100), () => {
       if (lost !== undefined) this.#simulation.give(actor, { type: 'unclaim', ids: [lost] })
-      if (this.#calls.get(actor) === id)
-        this.#simulation.give(actor, { type: 'claim', id, name: 'job' })
+      if (this.#calls.get(actor) === id) this.#simulation.give(actor, { type: 'claim', id, name: 'job' })
     })
   }
 

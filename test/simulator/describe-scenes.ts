@@ -10,8 +10,11 @@ export function describeScenes(seeds: readonly number[]): void {
     })
 
     // Some rules share a scene.
-    test.each([...new Map(rollMutations.map((one) => [one.scenario, one])).values()])('no law breaks in the scene of the rule: $rule', ({ scenario }) => {
-      expect(scenario!(seed, undefined)).toBeUndefined()
-    })
+    test.each([...new Map(rollMutations.map((one) => [one.scenario, one])).values()])(
+      'no law breaks in the scene of the rule: $rule',
+      ({ scenario }) => {
+        expect(scenario!(seed, undefined)).toBeUndefined()
+      },
+    )
   })
 }

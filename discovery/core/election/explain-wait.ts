@@ -13,8 +13,11 @@ const MAX_LISTED = 8
 export function explainWait(moment: Moment): string {
   const { state } = moment
   const { roll, hasCommittee } = state.election
+  const { seat } = state
+  if (seat?.turn === 0 && holderOf(state, seat.id) === undefined)
+    return "no root here has this machine's votes: make the state folder writable, and give a container that does not join this one a folder of its own"
   if (hasCommittee || seesQuorum(state)) return `the electors have not agreed yet: ${CHECK_ROUTES}`
-  const founding = planFounding(moment, state.seat?.id ?? '')
+  const founding = planFounding(moment, seat?.id ?? '')
   const isMissingSeats = roll !== undefined && founding.missingSeats.length > 0
   return isMissingSeats ? explainMissing(state, roll, founding.missingSeats) : explainFounding(state, founding)
 }

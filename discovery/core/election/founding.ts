@@ -79,13 +79,14 @@ export function vouchesFor(state: CoreState, candidate: string, founders: readon
 
 /** A first roll of these seats. An election gives it its term. */
 export function newRoll(state: CoreState, ids: readonly string[]): Roll {
-  const { election, profile } = state
+  const { election, profile, seat } = state
+  const last = election.roll ?? seat?.stored.roll
   return {
     term: 0,
     serial: 0,
     seats: ids.map((id) => seatOf(state, id)),
     isNamed: isNamedBySeeds(state),
-    profile: longerProfile(profile, profileNamed(state, election.roll?.profile ?? profile.name)).name,
+    profile: longerProfile(profile, profileNamed(state, last?.profile ?? profile.name)).name,
     ...electorateOfClaims(state),
   }
 }

@@ -15,6 +15,9 @@ import { mergeRoll } from './learn-roll.ts'
  * it still has the file before every answer.
  */
 
+/** The leases for which a root leaves its seat to a taker that is not in the mesh. @limit Internal */
+const YIELD_LEASES = 16
+
 /** Whether this root may speak for its seat at this moment. */
 export function holdsSeat(step: Step): boolean {
   const { seat } = step.state
@@ -22,6 +25,7 @@ export function holdsSeat(step: Step): boolean {
   if (seat.isHeld?.() !== false) return true
   seat.turn = 0
   seat.holder = undefined
+  seat.lostAt = step.now
   step.review = true
   return false
 }
@@ -75,7 +79,9 @@ export function reviewSeat(step: Step, seat: SeatState): void {
   const due = Math.max(seat.retryAt, seat.vacantSince + (isOver ? 0 : profile.lease / 2) + 2 * rank * profile.rankDelay)
   if (now < due) return setTimerBy(step, 'seat', due)
   seat.isTaking = true
-  step.effects.push({ type: 'takeSeat', from })
+  // Two containers may share a folder and never meet. Each then gets time to work.
+  const yields = holder === undefined && !isOver && now < seat.lostAt + YIELD_LEASES * profile.lease
+  step.effects.push({ type: 'takeSeat', from: yields ? '' : from })
 }
 
 /** Whether this root has a use for the seat that its holder cannot serve. */

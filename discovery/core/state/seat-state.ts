@@ -71,6 +71,8 @@ export class SeatState {
   holder: string | undefined
   /** Since when the holder has been missing or suspected. */
   vacantSince: number | undefined
+  /** When another root last took the seat from this one. */
+  lostAt = -Infinity
   /** Whether an attempt to take the seat, or a write, is in progress. */
   isTaking = false
   writing: StoredSeat | undefined

@@ -36,7 +36,7 @@ test('everything that takes options refuses an unknown option, and a wrong type 
         ['a look-up: use where', () => greenroom.waitForActor(placed())],
         ['a broadcast: use name, group, where or timeoutMs', () => greenroom.broadcast(typo, hi)],
         ['claim: use wait', () => greenroom.claim('part', typo)],
-        ['arbiter: use quorum or stateDir', () => greenroom.joinMesh({ arbiter: typo })],
+        ['arbiter: use quorum, resetAfterMs or stateDir', () => greenroom.joinMesh({ arbiter: typo })],
         ['allowSpawn: use directory, maxActors', () => greenroom.joinMesh({ allowSpawn: typo })],
         ['runOnArbiter: use name', () => greenroom.runOnArbiter(film, typo)],
         ['banMember: use reason', () => admin.banMember('thief', typo)],

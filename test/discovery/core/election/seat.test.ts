@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { isArbiter } from '../../../../discovery/core/election/election.ts'
+import { explainWait } from '../../../../discovery/core/election/explain-wait.ts'
 import type { Effect } from '../../../../discovery/core/state/effect.ts'
 import type { FoundSeat, StoredSeat } from '../../../../discovery/core/state/seat-state.ts'
 import { profiles } from '../../../../discovery/records/profile.ts'
@@ -173,4 +174,20 @@ describe('a root that takes a seat', () => {
     const { core } = elector({ boundTo: { ...boundToB, peerId: 'sibling' } }, { holder: 'sibling', hasEnded })
     expect(getsVote(core, 'c', 6)).toBe(hasEnded)
   })
+})
+
+test('a root leaves its seat for a while to a taker that is not in the mesh, and says so', () => {
+  const { core, file } = elector()
+  file.isHeld = false
+  askVote(core, 'b', 6)
+  const lostAt = core.now
+  const stranger = { ...freeSeat({ id: 'machine', roll, term: 5 }), turn: 0, holder: 'stranger' }
+  let from = ''
+  while (from === '' && core.now < lostAt + 20 * lease) {
+    core.give({ type: 'seatFound', found: stranger })
+    from = core.pass(lease).find((effect) => effect.type === 'takeSeat')!.from
+  }
+  expect(from).toBe('stranger')
+  expect(core.now - lostAt).toBeGreaterThan(15 * lease)
+  expect(explainWait(core)).toContain('a folder of its own')
 })
