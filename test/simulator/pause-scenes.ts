@@ -11,7 +11,7 @@ export interface PauseScene {
   readonly withinMs: number
   readonly roots: number
   readonly options: Omit<SimulationOptions, 'seed'>
-  play(scene: Scene): void
+  readonly play: (scene: Scene) => void
 }
 
 const HOSTS: readonly Joining[] = ['invitation', 'host', 'list', 'dns']

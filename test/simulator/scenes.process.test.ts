@@ -78,7 +78,9 @@ test('the next arbiter gets the claims before it is released, since it may be el
   const scene = new Scene(2, { seed: 1 })
   const received: string[] = []
   scene.simulation.watchers.add({
-    onStep: ({ input }) => void (input.type === 'message' && received.push(input.message.type)),
+    onStep: ({ input }) => {
+      if (input.type === 'message') received.push(input.message.type)
+    },
   })
   scene.simulation.give(scene.arbiter, { type: 'leave' })
   scene.wait(1_000)

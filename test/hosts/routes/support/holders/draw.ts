@@ -10,14 +10,14 @@ const LONG_MS = 16_000
 /** In this time, each side of a partition declares the other dead. */
 export const PARTITION_MS = 25_000
 
-export type Mode = (typeof MODES)[number]
+type Mode = (typeof MODES)[number]
 
 /**
  * - `pods`: every site has a port, and each program gets a new address and new files.
  * - `relayed`: three hosts have a port. The others can dial only the first, the *hub*, which relays for them.
  * - `hub`: only the hub has a port.
  */
-export type Layout = (typeof LAYOUTS)[number]
+type Layout = (typeof LAYOUTS)[number]
 
 export interface Site {
   readonly name: string
