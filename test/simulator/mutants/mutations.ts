@@ -36,7 +36,7 @@ export const mutations: readonly KnownMutation[] = [
     file: 'state/promises.ts',
     find: 'return step.now < boundUntil(step, candidate)',
     replace: 'return boundUntil(step, candidate) === Infinity',
-    seed: 0,
+    seed: 4,
   },
   {
     rule: 'the lease is checked before anything is done',
@@ -321,7 +321,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'grants.push({ actor: party.actor, life: party.life, id, name, fence, round: party.round, replica })',
     replace: '',
     plan: { mode: 'safety', faults: ['arbiterLeaves', 'newRoot'] },
-    seed: 0,
+    seed: 1,
   },
   {
     rule: 'a leaving arbiter hands over the rest of its grace period',
