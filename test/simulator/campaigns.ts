@@ -18,7 +18,7 @@ const LONG_PAUSES = ['longPauses', 'manyLongPauses', 'crashRoot', 'newChild', 'w
 const FIREWALLS = ['rejectingFirewall', 'resets', 'closedPort', 'crashRoot'] as const
 const RESTARTS = ['restart', 'massRestart', 'joinStorm', 'crashRoot'] as const
 /** In a small mesh, most faults hit an elector. */
-const AT_THE_ROLL = {
+export const AT_THE_ROLL = {
   electorate: 'elastic',
   nodes: 3,
   disturbed: 40_000,

@@ -1,5 +1,5 @@
 import { test } from 'vitest'
-import { describeCampaigns, expectNoLawBroken } from './campaigns.ts'
+import { AT_THE_ROLL, describeCampaigns, expectNoLawBroken } from './campaigns.ts'
 import type { PlanOptions } from './plan.ts'
 
 describeCampaigns('ci')
@@ -49,6 +49,8 @@ const remembered: readonly PlanOptions[] = [
   ...[19, 23].map((seed) => ({ seed, ...mixedProfiles })),
   // Two mass restarts left roots with different seeds, which they did not look up again.
   { seed: 660_901, electorate: 'elastic', nodes: 40 },
+  // A reset on a machine whose clock was behind repeated a term that it had not heard of.
+  { seed: 363_560, ...AT_THE_ROLL, relayed: true, joining: undefined },
 ]
 
 test.each(remembered)('a seed that once broke a law breaks none: $seed', (options) => {

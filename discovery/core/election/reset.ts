@@ -3,7 +3,7 @@ import { seesQuorum } from '../state/electorate.ts'
 import { isReachable, machinesWhere } from '../state/machines.ts'
 import type { SeatState } from '../state/seat-state.ts'
 import { emit, setTimerBy, type Step } from '../state/state.ts'
-import { takeClock } from '../state/term-offset.ts'
+import { clockAfter, takeClock } from '../state/term-offset.ts'
 import { newRoll } from './founding.ts'
 import { publishRoll } from './learn-roll.ts'
 
@@ -15,7 +15,10 @@ export function reviewReset(step: Step, seat: SeatState): void {
   if (now < due) setTimerBy(step, 'seat', due)
   else election.isResetDue = true
   if (!election.isResetDue || seat.turn === 0) return
+  // The missing electors may have had terms that this root has not heard of, and its clock may be behind theirs.
+  const { offset } = election
   takeClock(election, now)
+  election.offset = clockAfter(offset, election.offset)
   // With a gap in the terms, no table of claims counts as complete.
   election.term++
   election.roll = { ...newRoll(state, [seat.id]), term: election.term + election.offset }

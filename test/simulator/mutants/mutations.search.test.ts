@@ -40,9 +40,9 @@ describe('turning rules off', () => {
   }
 
   test('changes the loaded core, and not the real one', async () => {
-    const nobody = await loadMutant({ ...rule, file: 'state/roll.ts', find: '> all.length', replace: '> Infinity' })
+    const restless = await loadMutant({ ...rule, file: 'state/roll.ts', find: '> all.length', replace: '> Infinity' })
     const plan = makePlan({ seed: 3, nodes: 3, faults: [] })
-    expect(runPlan(plan, { core: nobody }).elections).toBe(0)
+    expect(runPlan(plan, { core: restless }).elections).toBeGreaterThan(10)
     expect(runPlan(plan).elections).toBe(1)
   })
 
