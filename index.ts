@@ -180,6 +180,7 @@ export {
   type CancelScopeHandle,
   type ScopeResult,
 } from './node/scopes/timeouts.ts'
+export type { Milliseconds, PointInTime } from './node/scopes/times.ts'
 export { detach } from './node/actor/detach.ts'
 export { currentSignal } from './node/scopes/cancel-scope.ts'
 export type { CallRef } from './node/scopes/cancel-scope.ts'

@@ -2,7 +2,8 @@ import { checkMetadata, METADATA_OPTIONS, type MetadataOptions } from '../discov
 import { checkActorName } from '../node/input/actor-name.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
-import { readOptions, showGiven, type OptionType, type OptionTypes } from '../node/input/read-options.ts'
+import { type Checked, readOptions, showGiven, type OptionType, type OptionTypes } from '../node/input/read-options.ts'
+import type { Milliseconds } from '../node/scopes/times.ts'
 import { checkLogLevel, permanentLogLevel, type LogLevel } from '../node/actor/log.ts'
 import { MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
 import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
@@ -55,7 +56,7 @@ export interface NurseryOptions {
   /** Restarts allowed within `withinMs`, 0 to 10,000. One more fails the nursery with `TooManyRestarts`. Default 3. */
   readonly maxRestarts?: number
   /** The window for `maxRestarts` in milliseconds, 1 to 2^31-1. Default 5,000. */
-  readonly withinMs?: number
+  readonly withinMs?: Milliseconds
   /**
    * The delay before a restart. It doubles for each consecutive restart, with jitter. Default 50 to 5,000 ms.
    *
@@ -74,14 +75,14 @@ export interface NurseryOptions {
    * - If the parent itself was delayed, it checks whether the child has exited before it takes the next step.
    * - Calls and `onExit` handlers that are cut off when the period ends are logged.
    */
-  readonly graceMs?: number
+  readonly graceMs?: Milliseconds
   /**
    * Milliseconds that a child may take to start, 1 to 2^31-1. Default 60,000. Many children may boot at once on few
    * cores. A child's `setup` comes afterwards, and has its own timeout.
    *
    * Time in which the parent's event loop was blocked does not count.
    */
-  readonly bootTimeoutMs?: number
+  readonly bootTimeoutMs?: Milliseconds
 }
 
 /** Options for `nursery.startActor`. */
@@ -108,13 +109,13 @@ export interface ActorOptions<Args extends unknown[] = AnyArguments> extends Met
    * This actor's grace period. Give 0 to 2^31-1 milliseconds. 0 kills it at once, like Erlang's `brutal_kill`.
    * `Infinity` means the maximum, which suits an actor that supervises others. Default: the nursery's `graceMs`.
    */
-  readonly graceMs?: number
+  readonly graceMs?: Milliseconds
   /**
    * Milliseconds that the actor has to finish its calls after it has left its groups, 0 to 2^31-1. It drains when it or
    * its parent gets SIGTERM, and when its parent drains or calls `leave()`. A cancel does not drain. Default: it drains
    * only with its parent, for the parent's time.
    */
-  readonly drainMs?: number
+  readonly drainMs?: Milliseconds
   /**
    * How to start the actor. Default: the `startMethod` of `run` or `joinMesh`.
    *
@@ -233,7 +234,8 @@ export interface NurserySettings extends RestartLimits {
  */
 export function nurserySettings(given: NurseryOptions, depth: number, own: number | undefined): NurserySettings {
   const options = readOptions('openNursery', given, NURSERY_OPTIONS)
-  const { strategy = 'one-cancels-all', backoff = {} } = options
+  const { strategy = 'one-cancels-all' } = options
+  const backoff = (options.backoff ?? {}) as Checked<Backoff>
   const { firstMs = BACKOFF_MS } = backoff
   const maxMs = option.milliseconds(firstMs)(backoff.maxMs ?? Math.max(BACKOFF_MAX_MS, firstMs), 'backoff.maxMs')
   return {
@@ -249,7 +251,7 @@ export function nurserySettings(given: NurseryOptions, depth: number, own: numbe
 /** Fills in the defaults of checked options. @throws InvalidArgument when options contradict each other */
 export function actorSpec(
   name: string,
-  options: ActorOptions,
+  options: Checked<ActorOptions>,
   settings: NurserySettings,
   defaultMethod: StartMethod,
 ): ActorSpec {
@@ -294,7 +296,7 @@ function spreadSpec({ spread, on, groups: [group] = [] }: ActorOptions): ActorSp
 }
 
 /** Accepts a name or an options object. @throws InvalidArgument for an invalid or unknown option */
-export function oneShotOptions(nameOrOptions: string | OneShotOptions): OneShotOptions {
+export function oneShotOptions(nameOrOptions: string | OneShotOptions): Checked<OneShotOptions> {
   if (typeof nameOrOptions !== 'object' || nameOrOptions === null) return { name: nameOrOptions }
   return readOptions('runInActor', nameOrOptions, ONE_SHOT_OPTIONS)
 }

@@ -2,7 +2,7 @@ import { noteBlockEnd } from '../node/scopes/block-ends.ts'
 import { CancelScope, currentScope } from '../node/scopes/cancel-scope.ts'
 import { WorkList } from '../node/scopes/open-work.ts'
 import { Cancelled, describeDeath, InvalidArgument } from '../node/errors/errors.ts'
-import { readOptions } from '../node/input/read-options.ts'
+import { type Checked, readOptions } from '../node/input/read-options.ts'
 import { checkBody, MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
 import type { Target } from '../rpc/caller/target.ts'
 import { leaveArguments } from '../rpc/streams/argument-pumps.ts'
@@ -367,7 +367,7 @@ class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
     })
   }
 
-  #specOf(name: string, options: ActorOptions): ActorSpec {
+  #specOf(name: string, options: Checked<ActorOptions>): ActorSpec {
     const spec = actorSpec(name, options, this.#settings, this.#runtime.options.startMethod)
     return { ...spec, settings: childSettings(this.#runtime, options) }
   }

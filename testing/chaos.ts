@@ -2,7 +2,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { FIND_OPTIONS, selectMembers, type Where } from '../discovery/lookup/selection.ts'
 import { describeError, GreenroomError, InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
-import { type OptionTypes, readOptions } from '../node/input/read-options.ts'
+import { type Checked, type OptionTypes, readOptions } from '../node/input/read-options.ts'
+import type { Milliseconds } from '../node/scopes/times.ts'
 import { currentScope, currentSignal, untilCancelled } from '../node/scopes/cancel-scope.ts'
 import { failAfterLoopTime } from '../node/scopes/fail-after-loop-time.ts'
 import { cancelScope } from '../node/scopes/timeouts.ts'
@@ -45,11 +46,11 @@ export interface ChaosOptions {
   /** Lets kills hit roots, which no supervisor restarts; default false. */
   readonly killRoots?: boolean
   /** The longest freeze, partition or delay, 1 to 600,000 milliseconds; default 5,000. */
-  readonly maxFaultMs?: number
+  readonly maxFaultMs?: Milliseconds
   /** The mean pause between faults, 0 to 60,000 milliseconds; default 200. */
-  readonly pauseMs?: number
+  readonly pauseMs?: Milliseconds
   /** The time allowed for each recovery, 1 to 600,000 milliseconds; default 30,000. */
-  readonly recoverMs?: number
+  readonly recoverMs?: Milliseconds
   /**
    * Runs these faults instead of drawing them, for example a part of a schedule that failed. Default: drawn from the
    * seed.
@@ -72,7 +73,7 @@ const CHAOS_OPTIONS: OptionTypes<ChaosOptions> = {
   kinds: option.list(option.oneOf(FAULT_KINDS)),
   ...FIND_OPTIONS,
   killRoots: option.boolean,
-  maxFaultMs: option.integer(1, MAX_FAULT_MS),
+  maxFaultMs: option.orDuration(option.integer(1, MAX_FAULT_MS)),
   pauseMs: option.milliseconds(0, 60_000),
   recoverMs: option.milliseconds(1, MAX_FAULT_MS),
   schedule: option.list(readFault, MAX_FAULTS),
@@ -131,7 +132,7 @@ export async function runChaos(options: ChaosOptions = {}): Promise<ChaosReport>
   return await injectFaults(observer, given).finally(() => observer[Symbol.asyncDispose]())
 }
 
-async function injectFaults(observer: MeshObserver, given: ChaosOptions): Promise<ChaosReport> {
+async function injectFaults(observer: MeshObserver, given: Checked<ChaosOptions>): Promise<ChaosReport> {
   const { seed = randomSeed(), count = 10, maxFaultMs = 5_000, pauseMs = 200, recoverMs = RECOVER_MS } = given
   const { where = {}, killRoots = false, kinds, invariant, recovered, onFault } = given
   const mesh = new ChaosMesh(observer, {

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { isError } from '../node/errors/is-error.ts'
+import { type Milliseconds, toMs } from '../node/scopes/times.ts'
 
 const POLL_MS = 10
 
@@ -9,14 +10,19 @@ const POLL_MS = 10
  *
  * @param what describes the condition in the error message
  * @param condition holds when it returns a truthy value. Falsy values and errors mean "not yet".
- * @param ms the timeout in milliseconds; default 5,000
+ * @param timeout in milliseconds; default 5,000
  * @throws Error on timeout, with the condition's last value or error
  * @example
  * ```ts
  * await eventually('gretchen is gone', async () => (await findActor('gretchen')) === undefined)
  * ```
  */
-export async function eventually<T>(what: string, condition: () => T | Promise<T>, ms = 5_000): Promise<T> {
+export async function eventually<T>(
+  what: string,
+  condition: () => T | Promise<T>,
+  timeout: Milliseconds = 5_000,
+): Promise<T> {
+  const ms = toMs(timeout, 'eventually')
   const end = performance.now() + ms
   for (;;) {
     let last: string

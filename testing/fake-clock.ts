@@ -3,6 +3,7 @@ import { InvalidArgument, LimitExceeded } from '../node/errors/errors.ts'
 import { MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
 import * as option from '../node/input/option-types.ts'
 import { readOptions } from '../node/input/read-options.ts'
+import { type Milliseconds, toMs } from '../node/scopes/times.ts'
 import { useMeshClock } from '../node/scopes/mesh-clock.ts'
 import { isDialling } from './memory-network.ts'
 import { SkippingClock } from './skipping-clock.ts'
@@ -43,10 +44,10 @@ export interface FakeClock extends Disposable {
    * Advances the clock and fires due timers in order. After each timer, the woken code runs until it waits again. That
    * includes calls between actors of this process.
    *
-   * @param ms milliseconds, from 0 to 100 years, or to 2^31-1 with the option `mesh`
+   * @param by milliseconds, from 0 to 100 years, or to 2^31-1 with the option `mesh`
    * @throws LimitExceeded when more than 100,000 timers fire, as in a loop of zero-length sleeps
    */
-  advance(ms: number): Promise<void>
+  advance(by: Milliseconds): Promise<void>
 }
 
 /**
@@ -80,7 +81,8 @@ export function fakeClock(options: FakeClockOptions = {}): FakeClock {
     get pending() {
       return clock.timers.size
     },
-    advance: async (ms) => {
+    advance: async (by) => {
+      const ms = toMs(by, 'advance()')
       if (!(typeof ms === 'number' && ms >= 0 && ms <= maxMs))
         throw new InvalidArgument(`advance() takes 0 to ${maxMs} milliseconds, got ${String(ms)}`)
       await clock.advance(ms)

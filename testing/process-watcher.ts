@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { type Milliseconds, toMs } from '../node/scopes/times.ts'
 import { eventually } from './eventually.ts'
 
 /** A process as the system lists it. */
@@ -18,11 +19,11 @@ export interface ProcessWatcher {
   /**
    * Waits until all new descendants have exited.
    *
-   * @param ms the timeout in milliseconds; default 5,000
+   * @param timeout in milliseconds; default 5,000
    * @throws Error with the command lines of the remaining processes. They are killed, so that later tests are
    *   unaffected.
    */
-  expectNoneLeft(ms?: number): Promise<void>
+  expectNoneLeft(timeout?: Milliseconds): Promise<void>
 }
 
 interface Entry extends LiveProcess {
@@ -52,7 +53,8 @@ export function watchProcesses(): ProcessWatcher {
   const left = (): Entry[] => descendants().filter((entry) => !before.has(entry.key))
   return {
     list: () => left().map(({ pid, ppid, command }) => ({ pid, ppid, command })),
-    expectNoneLeft: async (ms = 5_000) => {
+    expectNoneLeft: async (timeout = 5_000) => {
+      const ms = toMs(timeout, 'expectNoneLeft')
       try {
         await eventually('no process left', () => left().length === 0, ms)
       } catch (cause) {
@@ -148,7 +150,7 @@ function show({ pid, ppid, command }: LiveProcess): string {
  *
  * With jest, save the check in `beforeEach`, and call it in `afterEach`.
  *
- * @param ms the timeout of the check in milliseconds; default 5,000
+ * @param timeout of the check in milliseconds; default 5,000
  * @returns the check to call after the test. It throws an Error that lists the leaks, and kills leaked processes.
  * @example
  * ```ts
@@ -158,7 +160,8 @@ function show({ pid, ppid, command }: LiveProcess): string {
  * beforeEach(() => watchLeftovers())
  * ```
  */
-export function watchLeftovers(ms = 5_000): () => Promise<void> {
+export function watchLeftovers(timeout: Milliseconds = 5_000): () => Promise<void> {
+  const ms = toMs(timeout, 'watchLeftovers')
   const processes = watchProcesses()
   const expectNoneOpen = watchResources(ms)
   return async () => {

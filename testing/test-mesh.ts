@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import type { ActorRecord } from '../discovery/records/record.ts'
 import { permanentLogLevel, setLogLevel } from '../node/actor/log.ts'
 import { checkActorName } from '../node/input/actor-name.ts'
+import type { Checked } from '../node/input/read-options.ts'
 import { currentScope, outsideScopes } from '../node/scopes/cancel-scope.ts'
 import { openTestMeshes } from '../node/scopes/per-actor.ts'
 import { GreenroomError, InvalidArgument, LimitExceeded } from '../node/errors/errors.ts'
@@ -123,7 +124,7 @@ export async function openObservedMesh(options: TestMeshOptions, observer: RunOb
 }
 
 class InProcessMesh implements TestMesh {
-  readonly #options: TestMeshOptions
+  readonly #options: Checked<TestMeshOptions>
   readonly #private = privateMesh()
   readonly #machines = new TestMachines()
   readonly #memoryStore = randomUUID()
@@ -136,7 +137,7 @@ class InProcessMesh implements TestMesh {
   #levelBefore: ReturnType<typeof permanentLogLevel> | undefined
   #test: LiveActor | undefined
 
-  constructor(options: TestMeshOptions) {
+  constructor(options: Checked<TestMeshOptions>) {
     this.#options = options
   }
 
@@ -166,7 +167,7 @@ class InProcessMesh implements TestMesh {
     // A guest has no part in elections.
     const isGuest = own.join !== undefined && isGuestInvitation(own.join)
     const shared = { mesh, profile, history, store, arbiter: isGuest ? undefined : arbiter }
-    return await this.#start(name, { ...shared, ...Object.fromEntries(given) } as TestActorOptions)
+    return await this.#start(name, { ...shared, ...Object.fromEntries(given) } as Checked<TestActorOptions>)
   }
 
   async act<T>(body: () => T | Promise<T>): Promise<T> {
@@ -193,7 +194,7 @@ class InProcessMesh implements TestMesh {
     await this.#machines.remove()
   }
 
-  async #start(name: string, options: TestActorOptions): Promise<LiveActor> {
+  async #start(name: string, options: Checked<TestActorOptions>): Promise<LiveActor> {
     if (this.#actors.length + this.#booting.size > MAX_TEST_ACTORS)
       throw new LimitExceeded('MAX_TEST_ACTORS', `a test mesh allows at most ${MAX_TEST_ACTORS} actors: stop one first`)
     const setup = readSetup(options, options.modules ?? [], options.groups)
@@ -226,7 +227,7 @@ class InProcessMesh implements TestMesh {
     }
   }
 
-  async #boot(name: string, options: TestActorOptions): Promise<LiveActor> {
+  async #boot(name: string, options: Checked<TestActorOptions>): Promise<LiveActor> {
     const machine = this.#machines.get(options.machine ?? name)
     const config = await machine.scope.run(loadTestConfig, name, options, machine.gatewayAddress)
     const isGuest = config.features.guest !== undefined

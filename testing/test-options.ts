@@ -1,7 +1,7 @@
 import { InvalidArgument } from '../node/errors/errors.ts'
 import { isInvitation } from '../node/input/find-invitation.ts'
 import * as option from '../node/input/option-types.ts'
-import { type OptionTypes, readOptions } from '../node/input/read-options.ts'
+import { type Checked, type OptionTypes, readOptions } from '../node/input/read-options.ts'
 import { type GatewaySettings, gatewayType } from '../features/gateway/feature.ts'
 import { MESH_OPTIONS, type MeshOptions } from '../startup/root/mesh-options.ts'
 import { loadRootConfig, type RootConfig } from '../startup/root/root-config.ts'
@@ -81,7 +81,10 @@ const TEST_OPTIONS: OptionTypes<TestActorOptions> = {
 }
 
 /** @throws InvalidArgument */
-export function readTestOptions(taker: 'openTestMesh' | 'startActor', options: TestActorOptions): TestActorOptions {
+export function readTestOptions(
+  taker: 'openTestMesh' | 'startActor',
+  options: TestActorOptions,
+): Checked<TestActorOptions> {
   for (const [name, why] of Object.entries(REFUSED))
     if (Object.hasOwn(options ?? {}, name)) throw new InvalidArgument(`a test mesh cannot take '${name}': ${why}`)
   const read = readOptions(taker, options, TEST_OPTIONS)
@@ -102,12 +105,12 @@ export function readTestOptions(taker: 'openTestMesh' | 'startActor', options: T
  */
 export async function loadTestConfig(
   name: string,
-  { gateway, machine: _machine, replay: _replay, setup, ...options }: TestActorOptions,
+  { gateway, machine: _machine, replay: _replay, setup, ...options }: Checked<TestActorOptions>,
   gatewayAddress: string,
 ): Promise<RootConfig> {
   if (options.join !== undefined && options.mesh === undefined)
     throw new InvalidArgument("an invitation needs a named mesh: give openTestMesh() a 'mesh'")
-  const given: MeshOptions = {
+  const given: Checked<MeshOptions> = {
     ...options,
     name,
     ...(setup && { groups: [] }),

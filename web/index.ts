@@ -18,6 +18,7 @@ export {
   ProtocolError,
   RemoteActorError,
 } from '../node/errors/errors.ts'
+export type { Milliseconds, PointInTime } from '../node/scopes/times.ts'
 export type { EntityFilter, EntityQuery, FoundEntity } from '../durable/kind/query-types.ts'
 export type { Emitted, RunState, RunStatus } from '../durable/kind/run-state.ts'
 export type { CallOptions } from '../rpc/caller/call-options.ts'

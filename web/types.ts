@@ -4,6 +4,7 @@ import type { AnySignals, SignalArguments, TypedKind, TypedWorkflow } from '../d
 import type { EntityFilter, EntityQuery, FoundEntity } from '../durable/kind/query-types.ts'
 import type { Emitted, RunState } from '../durable/kind/run-state.ts'
 import type { ActorRef } from '../node/errors/errors.ts'
+import type { Milliseconds } from '../node/scopes/times.ts'
 import type { CallOptions } from '../rpc/caller/call-options.ts'
 import type { Subscription } from '../rpc/streams/fan-out.ts'
 import type { ContextFunction, RunResult } from '../rpc/caller/call-types.ts'
@@ -41,7 +42,7 @@ export interface WebJoinOptions {
   /** The URL of the service or gateway. Default: the invitation's WebSocket addresses. */
   readonly url?: WebUrl
   /** Milliseconds that a call waits for a reconnect before it rejects with `ActorDied`. Default: 30,000. */
-  readonly offlineWaitMs?: number
+  readonly offlineWaitMs?: Milliseconds
   /** Aborting it ends the attempt to join, or later closes the mesh. Default: none. */
   readonly signal?: AbortSignal
 }
@@ -196,7 +197,7 @@ export interface WebEntityOptions {
   /** Aborting it cancels calls and watches, which reject with its reason. Default: none. */
   readonly signal?: AbortSignal
   /** Milliseconds for each call with its repeats, or for a whole watch. Default 30,000, and no limit for `watch`. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: Milliseconds
   /**
    * For 24 hours, another call with the same key, function and id returns the first result. Up to 256 bytes. Default: a
    * new one for each call.

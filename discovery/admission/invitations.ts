@@ -3,7 +3,8 @@ import { access, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import type { OptionTypes } from '../../node/input/read-options.ts'
+import type { Checked, OptionTypes } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import {
   type InvitationToken,
   isGenuine,
@@ -26,7 +27,7 @@ export const MAX_COUNTED_INVITATIONS = 256
 /** The expiry and use limit of an invitation. */
 export interface InvitationLimits {
   /** Milliseconds from now, one second to 366 days; default no expiry. */
-  readonly expiresInMs?: number | undefined
+  readonly expiresInMs?: Milliseconds | undefined
   /**
    * How many machines may join with it, 1 to 10,000; default unlimited. A machine counts once, however many programs
    * its user then runs there. If set, only the issuing machine accepts the invitation. Not allowed with `can`.
@@ -35,7 +36,9 @@ export interface InvitationLimits {
 }
 
 export const INVITATION_LIMITS: OptionTypes<InvitationLimits> = {
-  expiresInMs: option.number('one second to 366 days, in milliseconds', (ms) => ms >= 1_000 && ms <= MAX_INVITATION_MS),
+  expiresInMs: option.orDuration(
+    option.number('one second to 366 days, in milliseconds', (ms) => ms >= 1_000 && ms <= MAX_INVITATION_MS),
+  ),
   uses: option.integer(1, MAX_INVITATION_USES),
 }
 
@@ -65,7 +68,7 @@ export class InvitationIssuer {
   }
 
   /** @throws GreenroomError `TOO_MANY_INVITATIONS` */
-  async issue({ expiresInMs, uses }: InvitationLimits): Promise<InvitationToken> {
+  async issue({ expiresInMs, uses }: Checked<InvitationLimits>): Promise<InvitationToken> {
     const expires = expiresInMs === undefined ? undefined : Date.now() + Math.ceil(expiresInMs)
     const token = newInvitationToken(this.#secret(), this.#mesh, { expires, uses })
     if (uses === undefined) return token

@@ -1,5 +1,6 @@
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import type { Confirmations } from './confirmations.ts'
 import { currentLedger } from './ledger-keeper.ts'
 import { MAX_OVERLAP_MS, MIN_OVERLAP_MS, OVERLAP_MS } from './rotation.ts'
@@ -7,10 +8,12 @@ import { MAX_OVERLAP_MS, MIN_OVERLAP_MS, OVERLAP_MS } from './rotation.ts'
 /** Options for `rotateSecret`. */
 export interface RotateOptions {
   /** How long the old secret stays valid for new connections, in milliseconds: 1 second to 1 hour; default 60,000. */
-  readonly overlapMs?: number
+  readonly overlapMs?: Milliseconds
 }
 
-const ROTATE_OPTIONS: OptionTypes<RotateOptions> = { overlapMs: option.integer(MIN_OVERLAP_MS, MAX_OVERLAP_MS) }
+const ROTATE_OPTIONS: OptionTypes<RotateOptions> = {
+  overlapMs: option.orDuration(option.integer(MIN_OVERLAP_MS, MAX_OVERLAP_MS)),
+}
 
 /** The result of {@link rotateSecret}. */
 export interface RotateResult extends Confirmations {

@@ -5,6 +5,7 @@ import { describeLookalike } from '../../node/input/names.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes, showGiven } from '../../node/input/read-options.ts'
 import { splitList } from '../../node/input/unquote.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { MAX_ELECTORS } from '../core/state/quorum.ts'
 
@@ -39,7 +40,7 @@ export interface ArbiterOptions {
    * Default: the duration in `GREENROOM_RESET_AFTER`, such as `5m`. Without that variable, the side waits for the
    * majority, or for `greenroom arbiter --reset`.
    */
-  readonly resetAfterMs?: number
+  readonly resetAfterMs?: Milliseconds
   /**
    * The directory in which a declared elector stores its votes. It must be on the elector's own disk and survive restarts.
    * Default `$XDG_STATE_HOME`, else `~/.local/state`.

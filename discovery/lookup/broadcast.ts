@@ -3,6 +3,7 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { type ActorRef, DeadlineExceeded, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { type TraceSpan, type Tracing, tracing } from '../../node/scopes/tracing.ts'
 import {
@@ -41,14 +42,14 @@ export interface BroadcastTo {
   /** Selects actors. Default: all. */
   readonly where?: Where
   /** Timeout per actor in milliseconds, 1 to 2^31-1; default none. An actor that takes longer is `rejected`. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: Milliseconds
 }
 
 const BROADCAST_OPTIONS: OptionTypes<BroadcastTo> = {
   name: option.checkedBy(checkActorName),
   group: option.checkedBy<string>(checkGroup),
   ...FIND_OPTIONS,
-  timeoutMs: option.integer(1, MAX_TIMEOUT_MS),
+  timeoutMs: option.orDuration(option.integer(1, MAX_TIMEOUT_MS)),
 }
 
 /** One actor's result of a broadcast. */

@@ -13,6 +13,7 @@ import { type Emitted, type RunState, untilEnded } from '../kind/run-state.ts'
 import { modeOf, readStartOptions } from '../kind/start-options.ts'
 import type { RunStartOptions, WorkflowRun } from '../kind/workflow-types.ts'
 import { trackCall } from '../../node/scopes/open-work.ts'
+import type { Checked } from '../../node/input/read-options.ts'
 import { watcher } from '../../rpc/streams/watcher.ts'
 import type { RequestWriter } from './request-writer.ts'
 import { awaitResult } from './await-result.ts'
@@ -35,9 +36,9 @@ export class RunHandle implements WorkflowRun {
   readonly workflow: string
   readonly key: string
   readonly #row: Handle<RunState>
-  readonly #options: RunStartOptions
+  readonly #options: Checked<RunStartOptions>
 
-  constructor(kind: Kind, key: string, options: RunStartOptions = {}) {
+  constructor(kind: Kind, key: string, options: Checked<RunStartOptions> = {}) {
     this.#options = options
     this.#row = new Handle(kind, key, NO_OPTIONS)
     this.workflow = kind.name

@@ -1,5 +1,5 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { showGiven } from '../../node/input/read-options.ts'
+import { type Checked, showGiven } from '../../node/input/read-options.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { trackCall } from '../../node/scopes/open-work.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -173,7 +173,7 @@ function servedFollow(kind: Kind): (to: unknown) => AsyncGenerator<unknown, void
 }
 
 /** A workflow's `startMany` and `with`. */
-function bulkStarts(kind: Kind, options: RunStartOptions = {}): BulkStarts {
+function bulkStarts(kind: Kind, options: Checked<RunStartOptions> = {}): BulkStarts {
   return {
     startMany: (...args) =>
       trackCall(currentScope(), `calling startMany() of '${kind.name}'`, startMany(kind, options, args)),
@@ -181,7 +181,7 @@ function bulkStarts(kind: Kind, options: RunStartOptions = {}): BulkStarts {
   }
 }
 
-async function startMany(kind: Kind, options: RunStartOptions, [given, extra]: unknown[]): Promise<boolean[]> {
+async function startMany(kind: Kind, options: Checked<RunStartOptions>, [given, extra]: unknown[]): Promise<boolean[]> {
   if (typeof extra === 'object')
     throw new InvalidArgument('startMany takes only one list: for options, call with({ delayMs }).startMany(list)')
   const { transaction, replace = false } = options

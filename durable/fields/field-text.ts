@@ -2,6 +2,7 @@
 // the stored format.
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
+import { toDate } from '../../node/scopes/times.ts'
 import { types } from 'node:util'
 import { escapeText } from '../store/format.ts'
 import type { TextRange } from '../store/store-queries.ts'
@@ -25,7 +26,8 @@ export function tryFieldText(value: unknown): string | undefined {
   if (typeof value === 'string') return `s${escapeText(value).replaceAll(UNSTORABLE, escapeUnit)}`
   if (typeof value === 'boolean') return value ? 'b1' : 'b0'
   if (typeof value === 'number') return numberText('n', value)
-  return types.isDate(value) ? numberText('d', value.getTime()) : undefined
+  const date = toDate(value)
+  return types.isDate(date) ? numberText('d', date.getTime()) : undefined
 }
 
 /** @param what names the value in the error @throws InvalidArgument */

@@ -1,5 +1,4 @@
 // Checks the options of a query, and turns them into the store's terms.
-import { types } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { EntityQuery } from '../kind/query-types.ts'
@@ -130,6 +129,7 @@ function readDirection(field: string, given: unknown): Query['order'][number] {
   throw new InvalidArgument(`orderBy.${field} must be 'asc' or 'desc', got ${showGiven(given)}`)
 }
 
+/** Dates and Temporal values have tags of their own. */
 function isPlainObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !types.isDate(value) && !(Symbol.iterator in value)
+  return Object.prototype.toString.call(value) === '[object Object]' && !(Symbol.iterator in (value as object))
 }

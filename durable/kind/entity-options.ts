@@ -1,4 +1,5 @@
 // The options of `entity`. read-entity-options.ts checks them at run time.
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import type { SchemasOf } from '../../rpc/functions/standard-schema.ts'
 import type { EntityFunction } from './entity-types.ts'
 import type { AnyFields } from './query-types.ts'
@@ -148,14 +149,14 @@ export interface EntityRetryOptions<State, Args extends unknown[] = any[]> {
    */
   readonly attempts?: number
   /** Milliseconds for each attempt, up to 24 hours. Default: 30,000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: Milliseconds
   /**
    * Milliseconds until the next attempt, or a synchronous function that chooses them. It gets what was thrown, and the
    * number of the failed attempt. After a timeout, a crash or a refused commit it gets an error that says so. `undefined`
    * keeps the default, and `false` gives up at once, as after the last attempt. Default: 1 s, doubled each time up to 1
    * hour, and made up to 50% shorter or longer at random unless the clock is fake.
    */
-  readonly delayMs?: number | ((error: any, attempt: number) => number | false | undefined)
+  readonly delayMs?: Milliseconds | ((error: any, attempt: number) => Milliseconds | false | undefined)
   /**
    * A function of this kind that runs after the last attempt, with the same arguments and `callId`, and commits once.
    * Default: the work is parked.

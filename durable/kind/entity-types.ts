@@ -1,3 +1,4 @@
+import type { Milliseconds, PointInTime } from '../../node/scopes/times.ts'
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
 import type { AnyFields, EntityFilter, EntityQuery, Erased, EraseOptions, FoundEntity } from './query-types.ts'
 import type { ListedFunction } from './type-checks.ts'
@@ -85,7 +86,7 @@ export interface Self<State> {
    */
   setTimer<Args extends unknown[]>(
     name: string,
-    when: number | Date,
+    when: Milliseconds | PointInTime,
     fn: EntityFunction<State, Args>,
     ...args: NoInfer<Args>
   ): void
@@ -105,7 +106,7 @@ export interface Self<State> {
 /** Options for an entity's `with`. */
 export interface EntityCallOptions {
   /** Milliseconds for each call with its repeats, up to 24 hours. Default 30,000, and no limit for `watch`. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: Milliseconds
   /** Aborting the signal cancels calls and watches, which reject with its reason. Default: none. */
   readonly signal?: AbortSignal
   /**
@@ -119,7 +120,7 @@ export interface EntityCallOptions {
    */
   readonly fresh?: boolean
   /** Milliseconds that a cancel waits for the function's clean-up, before it goes on with a warning. Default: 1,000. */
-  readonly graceMs?: number
+  readonly graceMs?: Milliseconds
 }
 
 /** Options for `list`. */

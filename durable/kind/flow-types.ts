@@ -1,4 +1,5 @@
 // The public types of what a workflow's function gets.
+import type { Milliseconds, PointInTime } from '../../node/scopes/times.ts'
 import type { AnySignals, SignalValue } from './page-types.ts'
 import type { SqlTransaction } from './sql-transaction.ts'
 import type { Workflow } from './workflow-types.ts'
@@ -53,7 +54,7 @@ export interface Flow<Signals = AnySignals> {
    *
    * @param when a `Date`, or milliseconds, up to 100 years from now
    */
-  sleep(name: string, when: number | Date): Promise<void>
+  sleep(name: string, when: Milliseconds | PointInTime): Promise<void>
   /**
    * Waits like `sleep` for the next signal of this name, and returns its value. Signals that came earlier are kept in order.
    *
@@ -159,9 +160,9 @@ export interface Flow<Signals = AnySignals> {
 /** Options for `flow.receive`. The earlier of the two limits applies. */
 export interface ReceiveOptions {
   /** Milliseconds, up to 100 years. Default: no limit. */
-  readonly timeoutMs?: number | undefined
+  readonly timeoutMs?: Milliseconds | undefined
   /** When the wait ends. Default: no limit. */
-  readonly until?: Date | undefined
+  readonly until?: PointInTime | undefined
 }
 
 /** How a child has ended. One that its nursery has cancelled has `Cancelled` as its error. */
@@ -196,13 +197,13 @@ export interface StepRetry {
   /** The number of attempts, the first included. An error and a timeout each use one, but a crash and an outage of the store do not. Default: 3. */
   readonly attempts?: number | undefined
   /** Milliseconds for each attempt, up to 24 hours. Default: 1 hour. */
-  readonly timeoutMs?: number | undefined
+  readonly timeoutMs?: Milliseconds | undefined
   /**
    * Milliseconds until the next attempt, or a synchronous function that chooses them from the error and the number of
    * failures. `undefined` keeps the default, and `false` gives up at once. Default: 1 s, doubled each time up to 1 hour, and
    * made up to 50% shorter or longer at random unless the clock is fake.
    */
-  readonly delayMs?: number | ((error: any, attempt: number) => number | false | undefined) | undefined
+  readonly delayMs?: Milliseconds | ((error: any, attempt: number) => Milliseconds | false | undefined) | undefined
 }
 
 /** Starts runs that cannot outlive their `flow.nursery`. */
@@ -236,7 +237,7 @@ export interface FlowNurseryOptions {
   /** The most children that are open at a time. Default: no limit. */
   readonly atOnce?: number | undefined
   /** Milliseconds after which the block and its children are cancelled, up to 100 years. Default: no limit. */
-  readonly timeoutMs?: number | undefined
+  readonly timeoutMs?: Milliseconds | undefined
   /** Makes it a race. The first child that succeeds cancels the others, and only its result is returned, except under `settle`. Default: false. */
   readonly first?: boolean | undefined
   /** Lets the others go on after a child's failure. A timeout and an error of the block still throw. Default: false. */

@@ -1,6 +1,6 @@
 import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
-import { showGiven } from '../../node/input/read-options.ts'
+import { type Checked, showGiven } from '../../node/input/read-options.ts'
 import type { Schemas } from '../../rpc/functions/check-arguments.ts'
 import { pack } from '../store/format.ts'
 import type { Store } from '../store/store.ts'
@@ -14,7 +14,7 @@ import type { ViewChoices } from './view-choices.ts'
 export interface Retry {
   readonly attempts: number
   readonly timeoutMs: number
-  readonly delayMs: EntityRetryOptions<unknown>['delayMs']
+  readonly delayMs: Checked<EntityRetryOptions<unknown>>['delayMs']
   /** A function's name. */
   readonly otherwise: string | undefined
 }
@@ -84,7 +84,7 @@ export class Kind {
   /** Set for a workflow. */
   readonly runRows: RunRows | undefined
   readonly #schemas: ReadonlyMap<unknown, Schemas | undefined>
-  readonly #retries: ReadonlyMap<unknown, EntityRetryOptions<unknown>>
+  readonly #retries: ReadonlyMap<unknown, Checked<EntityRetryOptions<unknown>>>
   readonly #limits: ReadonlyMap<unknown, Partial<Limit>>
   readonly #names: ReadonlyMap<unknown, string>
 
@@ -113,7 +113,7 @@ export class Kind {
     this.view = options.view
     this.#names = new Map([...functions].map(([key, fn]) => [fn, key]))
     this.#schemas = this.#byFunction(options.args)
-    this.#retries = this.#byFunction(options.retries)
+    this.#retries = this.#byFunction(options.retries as Record<string, Checked<EntityRetryOptions<unknown>>>)
     this.#limits = this.#byFunction(options.limits)
     this.schedules = Object.entries(options.schedules ?? {}).map(([functionName, schedule]) => {
       const { cron, timeZone = 'UTC', key = functionName, overlap = 'queue' } = schedule!

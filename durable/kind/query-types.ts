@@ -1,7 +1,8 @@
 // The types of queries and of erasing. Pages use them too, so this file imports nothing from Node.
+import type { PointInTime } from '../../node/scopes/times.ts'
 
 /** What a kind's `fields` may return for a name. `undefined` counts as null. Numbers must be finite, and dates valid. */
-export type FieldValue = string | number | boolean | Date | null
+export type FieldValue = string | number | boolean | PointInTime | null
 
 /** The fields of a kind whose type does not list them. */
 // oxlint-disable-next-line typescript/no-explicit-any
@@ -22,7 +23,7 @@ export interface FieldComparison<Value> {
   readonly not?: Value | readonly Value[]
 }
 
-type Stored<Value> = Value extends undefined ? null : Value
+type Stored<Value> = Value extends undefined ? null : Value extends PointInTime ? PointInTime : Value
 
 /** Options for `count`, and part of those for `list`. */
 export interface EntityFilter<Fields = AnyFields> {

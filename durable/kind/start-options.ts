@@ -1,5 +1,5 @@
 import * as option from '../../node/input/option-types.ts'
-import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
+import { type Checked, type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import type { StoredCall } from '../store/stored-call.ts'
 import { MAX_DELAY_MS } from './protocol.ts'
 import type { Origin, StartMode } from './run-requests.ts'
@@ -7,19 +7,19 @@ import type { SqlTransaction } from './sql-transaction.ts'
 import type { RunStartOptions } from './workflow-types.ts'
 
 const START_OPTIONS: OptionTypes<RunStartOptions> = {
-  delayMs: option.number('milliseconds, up to 100 years', (value) => value <= MAX_DELAY_MS),
+  delayMs: option.orDuration(option.number('milliseconds, up to 100 years', (value) => value <= MAX_DELAY_MS)),
   replace: option.boolean,
   // The code that knows the clients checks it at its first use.
   transaction: (given) => given as SqlTransaction,
 }
 
 /** @throws InvalidArgument */
-export function readStartOptions(given: RunStartOptions, taker = 'run.with'): RunStartOptions {
+export function readStartOptions(given: RunStartOptions, taker = 'run.with'): Checked<RunStartOptions> {
   return readOptions(taker, given, START_OPTIONS)
 }
 
 /** Returns undefined if checked options ask only for a plain start. */
-export function modeOf({ delayMs = 0, replace = false }: RunStartOptions): StartMode | undefined {
+export function modeOf({ delayMs = 0, replace = false }: Checked<RunStartOptions>): StartMode | undefined {
   return delayMs > 0 || replace ? { delayMs: Math.max(0, Math.ceil(delayMs)), replace } : undefined
 }
 

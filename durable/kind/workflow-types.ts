@@ -1,4 +1,5 @@
 // The public types of workflows.
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
 import type { SchemasOf } from '../../rpc/functions/standard-schema.ts'
 import type { AnySignals, SignalArguments, SignalSchemas } from './page-types.ts'
@@ -53,7 +54,7 @@ export interface WorkflowOptions<
    *
    * So that a waiting `result()` gets it, a run stays for at least 5 seconds, unless its key is started again.
    */
-  readonly keepMs?: number | undefined
+  readonly keepMs?: Milliseconds | undefined
   /**
    * Decides whether the user of a page may make a request. It must be synchronous, and only `true` allows. It does not
    * apply to actors or invited guests. Default: all users are refused.
@@ -144,7 +145,7 @@ export interface RunStartOptions {
    * Until then it is `waiting`, runs no code and counts against no limit. It can be cancelled, and keeps its signals. It then
    * joins its queue as if it were started at that time. Runs that are due at almost the same time may begin in any order.
    */
-  readonly delayMs?: number | undefined
+  readonly delayMs?: Milliseconds | undefined
   /**
    * Whether to start a key that was started before. `start` then always returns true. With `delayMs`, this is a debounce.
    * Default: false.

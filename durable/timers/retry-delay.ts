@@ -2,6 +2,7 @@
 import { backoffMs, jitter } from '../../node/async/backoff.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
+import { toMs } from '../../node/scopes/times.ts'
 import { isClockFaked } from '../../node/scopes/clock.ts'
 import type { Retry } from '../kind/kind.ts'
 import { MAX_DELAY_MS } from '../kind/protocol.ts'
@@ -24,7 +25,8 @@ export function retryDelayMs(
   onFault: (fault: string) => void,
 ): number | false {
   try {
-    const chosen: unknown = (typeof delayMs === 'function' ? delayMs(error, failures) : delayMs) ?? undefined
+    const chosen: unknown =
+      toMs(typeof delayMs === 'function' ? delayMs(error, failures) : delayMs, 'delayMs') ?? undefined
     if (chosen === false) return false
     if (typeof chosen === 'number' && chosen <= MAX_DELAY_MS) return Math.max(0, Math.ceil(chosen))
     if (chosen !== undefined) onFault(`has returned ${showGiven(chosen)}: return milliseconds, undefined or false`)

@@ -2,6 +2,7 @@ import { types } from 'node:util'
 import { areaLog } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
+import { toDate, toMs } from '../../node/scopes/times.ts'
 import type { Kind } from '../kind/kind.ts'
 import { MAX_DELAY_MS } from '../kind/protocol.ts'
 
@@ -13,13 +14,14 @@ const TIMESTAMP_MS = 10 * YEAR_MS
 const warned = new WeakSet<object>()
 
 /** When a timer is due, in milliseconds since 1970. @param setter the function that sets it @throws InvalidArgument */
-export function dueTime(when: unknown, now: number, kind: Kind, setter: string): number {
+export function dueTime(given: unknown, now: number, kind: Kind, setter: string): number {
+  const when = toMs(toDate(given), 'a timer')
   const ms = types.isDate(when) ? when.getTime() - now : when
   if (typeof ms !== 'number' || !(ms <= MAX_DELAY_MS))
     throw new InvalidArgument(
       `a timer takes a delay in milliseconds or a valid Date, up to 100 years from now, got ${showGiven(when)}`,
     )
-  if (looksLikeTimestamp(when, now)) warnOfTimestamp(ms, kind, setter)
+  if (looksLikeTimestamp(given, now)) warnOfTimestamp(ms, kind, setter)
   return now + Math.max(0, Math.ceil(ms))
 }
 

@@ -171,7 +171,7 @@ export class Transaction implements Self<unknown> {
     this.sendTo(workflow, key, { name: '$stop', args, version: 0 })
   }
 
-  setTimer(name: string, when: number | Date, fn: unknown, ...args: unknown[]): void {
+  setTimer(name: string, when: unknown, fn: unknown, ...args: unknown[]): void {
     const due = dueTime(when, this.now, this.#kind, this.#invocation.of.name)
     const timer = this.#schedule(this.#invocation.of.path, timerName(name), due, callOf(this.#kind, fn, args))
     this.#timers ??= new Map()

@@ -1,4 +1,5 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import type { GrantInfo } from '../grants/grant-info.ts'
 
 /** Options that all grant functions take. */
@@ -24,7 +25,7 @@ export interface GrantOptions extends GrantMeshOptions {
    *
    * To renew a grant, issue another. Running calls carry on under the new one.
    */
-  readonly expiresInMs?: number
+  readonly expiresInMs?: Milliseconds
   /** The name of the root that honours it, or `'*'` for all on this machine. Default: the current root, or else `'*'`. */
   readonly at?: string
   /**

@@ -1,5 +1,6 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 import type { HistoryEntry } from '../../node/history/history-entry.ts'
+import type { Milliseconds, PointInTime } from '../../node/scopes/times.ts'
 
 /** Chooses the mesh whose history is read. */
 export interface HistorySourceOptions {
@@ -9,13 +10,13 @@ export interface HistorySourceOptions {
    */
   readonly mesh?: string | undefined
   /** Milliseconds to wait for each answer of a machine before it counts as missing; default 10,000. */
-  readonly timeoutMs?: number | undefined
+  readonly timeoutMs?: Milliseconds | undefined
 }
 
 /** Options for `readHistory`. An entry must pass all filters. */
 export interface HistoryOptions extends HistorySourceOptions {
   /** The earliest time, as a date or in milliseconds since the epoch. Default: the start. */
-  readonly since?: Date | number | undefined
+  readonly since?: PointInTime | number | undefined
   /**
    * At most 64 names, peer ids or id suffixes. Selects entries that these actors recorded or appear in. Default: all.
    */

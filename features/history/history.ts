@@ -3,6 +3,7 @@ import { describeError, InvalidArgument, LimitExceeded } from '../../node/errors
 import type { HistoryEntry } from '../../node/history/history-entry.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { toDate } from '../../node/scopes/times.ts'
 import { MAX_NAMED_ACTORS } from '../../nursery/events/observed.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { listing } from '../../rpc/streams/watcher.ts'
@@ -26,7 +27,10 @@ const time = option.number('a date, or milliseconds since the epoch', (ms) => ms
 const SOURCE_OPTIONS: OptionTypes<HistorySourceOptions> = { mesh: option.string(), timeoutMs: option.milliseconds(1) }
 const HISTORY_OPTIONS: OptionTypes<HistoryOptions> = {
   ...SOURCE_OPTIONS,
-  since: (value, path) => time(value instanceof Date ? value.getTime() : value, path),
+  since: (value, path) => {
+    const date = toDate(value)
+    return time(date instanceof Date ? date.getTime() : date, path)
+  },
   actors: option.list(readName, MAX_NAMED_ACTORS),
   types: option.list(readName, MAX_NAMED_ACTORS),
   follow: option.boolean,

@@ -56,25 +56,24 @@ const INVITE_OPTIONS: OptionTypes<InviteOptions> = {
  * ```
  */
 export async function invite(mesh: string, options: InviteOptions = {}): Promise<string> {
-  const unread = options
-  options = readOptions('invite', options, INVITE_OPTIONS)
+  const checked = readOptions('invite', options, INVITE_OPTIONS)
   if ((await storedGuestInvitation(meshPaths(mesh))) !== undefined) throw onlyAGuest(mesh, 'inviting')
   // Even `can: undefined` means a guest. A missing value must not hand out the mesh secret.
-  if ('can' in unread) {
-    if (options.uses !== undefined)
+  if ('can' in options) {
+    if (checked.uses !== undefined)
       throw new InvalidArgument('uses are not counted for guests: limit them with maxConnections (--max-connections)')
-    return await (await import('../gateway/invite-guest.ts')).inviteGuest(mesh, options)
+    return await (await import('../gateway/invite-guest.ts')).inviteGuest(mesh, checked)
   }
-  if ((options.maxConnections ?? options.maxCalls ?? options.maxBytesPerSecond) !== undefined)
+  if ((checked.maxConnections ?? checked.maxCalls ?? checked.maxBytesPerSecond) !== undefined)
     throw new InvalidArgument('limits on connections, calls and bytes are for guests: give can (--can) as well')
   // Opening an unknown mesh would found it.
   if ((await secretHere(mesh)) === undefined) throw noOpenRoot(mesh)
   const { roots, ledger, invitations } = await readMesh(mesh)
-  const dialable = options.addresses && keepDialable(options.addresses, 'addresses')
+  const dialable = checked.addresses && keepDialable(checked.addresses, 'addresses')
   const given = dialable?.slice(0, MAX_INVITATION_ADDRESSES).map((address) => withPeerId(address, roots, mesh))
-  const addresses = given ?? externalAddresses(roots, options.uses !== undefined)
+  const addresses = given ?? externalAddresses(roots, checked.uses !== undefined)
   if (addresses.length === 0) throw noOpenRoot(mesh)
-  const token = await invitations.issue(options)
+  const token = await invitations.issue(checked)
   const invitation: Invitation = { ...token, doorKey: joinKeyOf(ledger.newest), addresses }
   return encodeInvitation(invitation)
 }

@@ -9,6 +9,7 @@ import {
 import { type ActorRef, GreenroomError, RemoteActorError } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import { checkLogLevel, LOG_LEVELS, type LogLevel } from '../../node/actor/log.ts'
 import type { LogLine } from '../../node/actor/log-buffer.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
@@ -142,7 +143,7 @@ export class ConnectedObserver implements MeshObserver {
 
   async setLogLevel(
     level: LogLevel,
-    options: FindOptions & { readonly forMs?: number } = {},
+    options: FindOptions & { readonly forMs?: Milliseconds } = {},
   ): Promise<ActionOutcome[]> {
     const { forMs, where } = readOptions('setLogLevel', options, { ...FIND_OPTIONS, ...LOG_LEVEL_OPTIONS })
     checkLogLevel(level)

@@ -6,6 +6,7 @@ import type { ActorEvent } from '../../node/actor/actor-events.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
 import type { LogLine } from '../../node/actor/log-buffer.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import type { DrainOptions, DrainOutcome } from '../../rpc/caller/call-options.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import type { ActorTree } from '../../nursery/events/actor-tree.ts'
@@ -56,7 +57,7 @@ export interface MeshObserver extends AsyncDisposable {
    *
    * @param options `forMs`: milliseconds until the previous level is restored, 1 to 86,400,000; default never
    */
-  setLogLevel(level: LogLevel, options?: FindOptions & { readonly forMs?: number }): Promise<ActionOutcome[]>
+  setLogLevel(level: LogLevel, options?: FindOptions & { readonly forMs?: Milliseconds }): Promise<ActionOutcome[]>
   /**
    * Cancels an actor. If it does not answer, its parent stops it, with signals if needed. In a cancelled root, `run`
    * rejects with a `Cancelled` that names the requester and the reason.
@@ -134,7 +135,7 @@ export interface FollowOptions {
    * Milliseconds to wait for past items: above 0, at most 60,000. Default 1,500. Without `follow`, each actor that takes
    * longer yields a `silent` gap. A child gets half of this time, and deeper actors less.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: Milliseconds
 }
 
 /** Options for `MeshObserver.events`. */

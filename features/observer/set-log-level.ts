@@ -1,5 +1,6 @@
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import { checkLogLevel, type LogLevel, MAX_LEVEL_MS } from '../../node/actor/log.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { SET_LOG_LEVEL } from '../../nursery/events/builtins.ts'
@@ -8,10 +9,12 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 /** Options for `setLogLevel`. */
 export interface LogLevelOptions {
   /** Milliseconds until the previous level is restored, 1 to 86,400,000. Default: never. */
-  readonly forMs?: number
+  readonly forMs?: Milliseconds
 }
 
-export const LOG_LEVEL_OPTIONS: OptionTypes<LogLevelOptions> = { forMs: option.integer(1, MAX_LEVEL_MS) }
+export const LOG_LEVEL_OPTIONS: OptionTypes<LogLevelOptions> = {
+  forMs: option.orDuration(option.integer(1, MAX_LEVEL_MS)),
+}
 
 /**
  * Sets the log level of an actor and its descendants. The actor records the requester in an audit event.

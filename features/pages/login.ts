@@ -3,6 +3,7 @@ import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
+import { toDate } from '../../node/scopes/times.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
 import { inContextCopy } from '../../node/scopes/saved-context.ts'
@@ -104,7 +105,8 @@ function rightType(given: unknown, path: string): Right {
 }
 
 function expiryType(given: unknown, path: string): number {
-  const time = given instanceof Date ? given.getTime() : given
+  const date = toDate(given)
+  const time = date instanceof Date ? date.getTime() : date
   if (typeof time === 'number' && time >= EARLIEST_EXPIRY) return time
   throw new InvalidArgument(
     `${path} must be a Date, or milliseconds since 1970 such as Date.now() + 3_600_000 or a token's exp * 1000, got ${showGiven(given)}`,

@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
+import type { PointInTime } from '../../node/scopes/times.ts'
 import { GUEST_LIMITS } from '../gateway/feature.ts'
 
 /**
@@ -32,7 +33,7 @@ export interface PageLogin {
    */
   readonly can: readonly string[]
   /** When the page must authenticate again: a `Date`, or milliseconds since 1970. Default: only at a reconnect. */
-  readonly expires?: Date | number | null | undefined
+  readonly expires?: PointInTime | number | null | undefined
 }
 
 /** Options for `acceptPages`. */

@@ -1,7 +1,8 @@
 // Types of the options that users pass. Data from peers and files is checked by shapes.ts.
 import { InvalidArgument } from '../errors/errors.ts'
 import { MAX_TIMEOUT_MS } from '../scopes/timeouts.ts'
-import { type OptionType, type OptionTypes, readOptions, showGiven } from './read-options.ts'
+import { type Checked, type OptionType, type OptionTypes, readOptions, showGiven } from './read-options.ts'
+import { toMs } from '../scopes/times.ts'
 
 /** A number that passes a test. @param expected the test in words, such as `above 0` */
 export function number(expected: string, isAllowed: (value: number) => boolean): OptionType<number> {
@@ -21,7 +22,12 @@ export function integer(min: number, max: number): OptionType<number> {
 }
 
 export function milliseconds(min: number, max: number = MAX_TIMEOUT_MS): OptionType<number> {
-  return number(`${min} to ${max} milliseconds`, (value) => value >= min && value <= max)
+  return orDuration(number(`${min} to ${max} milliseconds`, (value) => value >= min && value <= max))
+}
+
+/** Lets a type of milliseconds take a Duration too. */
+export function orDuration(type: OptionType<number>): OptionType<number> {
+  return (value, path) => type(toMs(value, path), path)
 }
 
 export const boolean: OptionType<boolean> = (value, path) =>
@@ -50,7 +56,7 @@ export function list<T>(entry: OptionType<T>, maxLength = Infinity): OptionType<
 }
 
 /** Options inside an option. */
-export function nested<Options extends object>(types: OptionTypes<Options>): OptionType<Options> {
+export function nested<Options extends object>(types: OptionTypes<Options>): OptionType<Checked<Options>> {
   return (value, path) => readOptions(path, value as Options, types, `${path}.`)
 }
 

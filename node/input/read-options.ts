@@ -1,5 +1,6 @@
 import { inspect, types } from 'node:util'
 import { InvalidArgument } from '../errors/errors.ts'
+import type { Duration, Instant } from '../scopes/times.ts'
 
 /** A refused value is not shown if it has more entries, or a bigint with more digits. */
 const MAX_SHOWN_SIZE = 1_000
@@ -13,8 +14,11 @@ const MAX_SHOWN_BIGINT = 10n ** BigInt(MAX_SHOWN_SIZE)
  */
 export type OptionType<T> = (value: unknown, path: string) => T
 
+/** Options after their check, which has turned each Temporal value into a number or a `Date`. */
+export type Checked<Options> = { [Name in keyof Options]: Exclude<Options[Name], Duration | Instant> }
+
 /** The type of every option of an interface. A missing option, or one of another type, does not compile. */
-export type OptionTypes<Options> = { readonly [Name in keyof Required<Options>]: OptionType<Options[Name]> }
+export type OptionTypes<Options> = { readonly [Name in keyof Required<Options>]: OptionType<Checked<Options>[Name]> }
 
 /**
  * Checks the names, types and values of options against their declaration, and returns a checked copy. An option that is
@@ -29,7 +33,7 @@ export function readOptions<Options extends object>(
   options: Options,
   types: NoInfer<OptionTypes<Options>>,
   prefix = '',
-): Options {
+): Checked<Options> {
   if (typeof options !== 'object' || options === null)
     throw new InvalidArgument(`the options of ${taker} must be an object, got ${showGiven(options)}`)
   for (const name of Object.keys(options))
@@ -41,7 +45,7 @@ export function readOptions<Options extends object>(
     const value = options[name]
     read[name] = value === undefined || value === null ? undefined : types[name](value, prefix + name)
   }
-  return read as Options
+  return read as Checked<Options>
 }
 
 /** A refused value for an error message: short, on one line, and with the quotes that show a string to be one. */

@@ -7,6 +7,7 @@ import { DeadlineExceeded, InvalidArgument } from '../errors/errors.ts'
 import { trackTask } from './open-tasks.ts'
 import { beginWait, endWait } from './waits.ts'
 import { HoldableTimer } from './holds.ts'
+import { type Milliseconds, toMs } from './times.ts'
 
 /** The longest delay that Node's timers support: about 24.8 days. */
 export const MAX_TIMEOUT_MS = 2 ** 31 - 1
@@ -67,15 +68,15 @@ export async function cancelScope<T>(body: (scope: CancelScopeHandle) => T | Pro
  * Runs a function and returns `{ cancelled: true }` if it runs out of time. It first cancels the function and waits for
  * it to end.
  *
- * @param ms milliseconds, 0 to 2^31-1; an earlier deadline of an enclosing scope still applies
+ * @param timeout milliseconds, 0 to 2^31-1; an earlier deadline of an enclosing scope still applies
  * @throws the body's error, unless it is this scope's own cancellation
  * @example
  * ```ts
  * const { cancelled, value } = await moveOnAfter(1_000, () => portal.run(slow))
  * ```
  */
-export async function moveOnAfter<T>(ms: number, body: () => T | Promise<T>): Promise<ScopeResult<T>> {
-  checkMs('moveOnAfter', ms)
+export async function moveOnAfter<T>(timeout: Milliseconds, body: () => T | Promise<T>): Promise<ScopeResult<T>> {
+  const ms = readMs('moveOnAfter', timeout)
   checkBody('moveOnAfter', body)
   return await withDeadline(ms, body)
 }
@@ -83,7 +84,7 @@ export async function moveOnAfter<T>(ms: number, body: () => T | Promise<T>): Pr
 /**
  * Runs a function and throws if it runs out of time. It first cancels the function and waits for it to end.
  *
- * @param ms milliseconds, 0 to 2^31-1; an earlier deadline of an enclosing scope still applies
+ * @param timeout milliseconds, 0 to 2^31-1; an earlier deadline of an enclosing scope still applies
  * @throws DeadlineExceeded on timeout, unless the body still returns a value. An error that the body throws after the
  *   timeout, for example in `finally`, becomes the `cause`.
  * @throws the body's error, if it fails before the timeout
@@ -92,8 +93,8 @@ export async function moveOnAfter<T>(ms: number, body: () => T | Promise<T>): Pr
  * const portal = await failAfter(5_000, () => waitForActor('gretchen'))
  * ```
  */
-export async function failAfter<T>(ms: number, body: () => T | Promise<T>): Promise<T> {
-  checkMs('failAfter', ms)
+export async function failAfter<T>(timeout: Milliseconds, body: () => T | Promise<T>): Promise<T> {
+  const ms = readMs('failAfter', timeout)
   checkBody('failAfter', body)
   const outer = currentScope()
   const { value } = await withDeadline(ms, async () => {
@@ -118,7 +119,7 @@ export async function failAfter<T>(ms: number, body: () => T | Promise<T>): Prom
  * A shield also protects the nurseries and actors that its body starts. The protection ends with the body, so await
  * what it begins.
  *
- * @param ms milliseconds, 0 to 2^31-1, counted from the start of the body
+ * @param timeout milliseconds, 0 to 2^31-1, counted from the start of the body
  * @example
  * ```ts
  * try {
@@ -128,8 +129,8 @@ export async function failAfter<T>(ms: number, body: () => T | Promise<T>): Prom
  * }
  * ```
  */
-export async function shield<T>(ms: number, body: () => T | Promise<T>): Promise<T> {
-  checkMs('shield', ms)
+export async function shield<T>(timeout: Milliseconds, body: () => T | Promise<T>): Promise<T> {
+  const ms = readMs('shield', timeout)
   checkBody('shield', body)
   const outer = currentScope()
   const scope = CancelScope.beside(outer)
@@ -153,18 +154,18 @@ export async function shield<T>(ms: number, body: () => T | Promise<T>): Promise
 }
 
 /**
- * Waits for a number of milliseconds. A cancel point.
+ * Waits for a number of milliseconds, or for a `Temporal.Duration`. A cancel point.
  *
- * @param ms milliseconds, 0 to 2^31-1, or `Infinity` to wait for a cancel
+ * @param delay milliseconds, 0 to 2^31-1, or `Infinity` to wait for a cancel
  * @throws Cancelled as soon as the current scope is cancelled
  * @example
  * ```ts
  * await sleep(10)
  * ```
  */
-export async function sleep(ms: number): Promise<void> {
-  const isEndless = ms === Infinity
-  if (!isEndless) checkMs('sleep', ms)
+export async function sleep(delay: Milliseconds): Promise<void> {
+  const isEndless = delay === Infinity
+  const ms = isEndless ? Infinity : readMs('sleep', delay)
   const scope = currentScope()
   if (scope.cancelled) await scope.checkpoint()
   const { promise, resolve, reject } = Promise.withResolvers<void>()
@@ -197,9 +198,10 @@ async function withDeadline<T>(ms: number, body: () => T | Promise<T>): Promise<
   })
 }
 
-function checkMs(verb: string, ms: number): void {
-  if (!(typeof ms === 'number' && ms >= 0 && ms <= MAX_TIMEOUT_MS))
-    throw new InvalidArgument(`${verb} takes milliseconds from 0 to ${MAX_TIMEOUT_MS}, got ${inspect(ms)}`)
+function readMs(verb: string, given: Milliseconds): number {
+  const ms = toMs(given, verb)
+  if (typeof ms === 'number' && ms >= 0 && ms <= MAX_TIMEOUT_MS) return ms
+  throw new InvalidArgument(`${verb} takes milliseconds from 0 to ${MAX_TIMEOUT_MS}, got ${inspect(ms)}`)
 }
 
 /** @throws InvalidArgument naming the function `verb`, when its body is not a function */

@@ -125,7 +125,6 @@ export interface Describable {
 }
 
 /** Validates the timeout of a tree request, in milliseconds. */
-export const treeTimeoutType: OptionType<number> = option.number(
-  `above 0 and at most ${MAX_TREE_TIMEOUT_MS}`,
-  (ms) => ms > 0 && ms <= MAX_TREE_TIMEOUT_MS,
+export const treeTimeoutType: OptionType<number> = option.orDuration(
+  option.number(`above 0 and at most ${MAX_TREE_TIMEOUT_MS}`, (ms) => ms > 0 && ms <= MAX_TREE_TIMEOUT_MS),
 )

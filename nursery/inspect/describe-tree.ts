@@ -1,5 +1,6 @@
 import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import { namedWaits } from '../../node/scopes/waits.ts'
 import { calledKey } from '../../rpc/caller/call-scope.ts'
 import { ask, isBuiltin } from '../../rpc/functions/define-builtin.ts'
@@ -34,7 +35,7 @@ const SHARE_BELOW = 0.75
 /** Options for `describeTree`. */
 export interface TreeOptions {
   /** Milliseconds to wait for descendants to answer: above 0, at most 60,000. Default 1,000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: Milliseconds
 }
 
 export const TREE_OPTIONS: OptionTypes<TreeOptions> = { timeoutMs: treeTimeoutType }

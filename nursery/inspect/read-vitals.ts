@@ -2,6 +2,7 @@ import { availableParallelism, hostname } from 'node:os'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import { logLevel } from '../../node/actor/log.ts'
 import { BRIEF_METER_LINGER_MS, METER_LINGER_MS } from '../../node/actor/process-meter.ts'
 import { isRelayed, relayPeerOf } from '../../node/network/connections/multiaddrs.ts'
@@ -30,7 +31,7 @@ import { wallClock } from './wall-clock.ts'
 /** Options for `readVitals`. */
 export interface VitalsOptions {
   /** Measures round trips to up to 64 connected peers, waiting this many milliseconds, 0 to 60,000. Default 0: off. */
-  readonly roundTripMs?: number
+  readonly roundTripMs?: Milliseconds
   /** Omits functions, connections and counters, and lists at most 16 streams. For frequent polling. Default false. */
   readonly brief?: boolean
 }

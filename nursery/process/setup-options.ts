@@ -1,7 +1,8 @@
 import { types } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionTypes, showGiven } from '../../node/input/read-options.ts'
+import { type Checked, type OptionTypes, showGiven } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import { copyValue } from '../../rpc/codec/codec.ts'
 import {
   type AnyFunction,
@@ -53,7 +54,7 @@ export interface SetupOptions<Args extends unknown[] = AnyArguments> {
    */
   readonly setup?: (() => unknown) | readonly [fn: (...args: Args) => unknown, ...args: Args]
   /** Milliseconds that `setup` may take before the start fails, 1 to 2^31-1. Default 600,000. */
-  readonly setupTimeoutMs?: number
+  readonly setupTimeoutMs?: Milliseconds
 }
 
 /** A checked set-up. */
@@ -87,7 +88,7 @@ export const SETUP_OPTIONS: OptionTypes<SetupOptions> = {
  * @throws InvalidArgument if it is a generator or not in `modules`
  */
 export function readSetup(
-  { setup, setupTimeoutMs }: SetupOptions,
+  { setup, setupTimeoutMs }: Checked<SetupOptions>,
   modules: readonly (ExposedModule | string)[],
   groups: readonly string[] = [],
 ): Setup | undefined {

@@ -2,6 +2,8 @@
  * Pure restart decisions: which children restart, in what order, how often and when. Terms and rules follow
  * Erlang/OTP's `supervisor`, with backoff added.
  */
+import type { Checked } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import type { ExitKind } from '../process/actor-process.ts'
 
 /** `one-cancels-all` never restarts; the others are Erlang's. */
@@ -87,15 +89,15 @@ export function countRestart(
 export interface RestartLimits {
   readonly maxRestarts: number
   readonly withinMs: number
-  readonly backoff: Required<Backoff>
+  readonly backoff: Required<Checked<Backoff>>
 }
 
 /** Exponential backoff between restarts. @options */
 export interface Backoff {
   /** Milliseconds before the first restart of a child, 0 to `maxMs`; default 50. */
-  readonly firstMs?: number
+  readonly firstMs?: Milliseconds
   /** Maximum delay in milliseconds, 0 to 2^31-1; default 5,000, or `firstMs` if that is larger. */
-  readonly maxMs?: number
+  readonly maxMs?: Milliseconds
 }
 
 /** Counts consecutive restarts, including the next one. The count resets when a child outlives the window. */

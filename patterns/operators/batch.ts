@@ -1,6 +1,7 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import { Collector } from './collector.ts'
 import { checkSource, type Source } from './open-source.ts'
 
@@ -12,7 +13,7 @@ export interface BatchOptions {
   /** The most items in a batch, 1 to 1,000,000. Default: 1,000,000. */
   readonly size?: number
   /** A batch that is not full is yielded this many milliseconds after its first item. Default: never. */
-  readonly ms?: number
+  readonly ms?: Milliseconds
 }
 
 const OPTIONS: OptionTypes<BatchOptions> = { size: option.integer(1, MAX_BATCH_SIZE), ms: option.milliseconds(0) }

@@ -1,7 +1,7 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionType, type OptionTypes, readOptions } from '../../node/input/read-options.ts'
+import { type Checked, type OptionType, type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import { childSettings } from '../../nursery/runtime/feature.ts'
 import { ACTOR_OPTIONS, type ActorOptions, actorSpec, nurserySettings } from '../../nursery/nursery-options.ts'
 import { hostsFor } from '../../nursery/placement/host-choice.ts'
@@ -86,7 +86,7 @@ export function poolSettings(opener: PoolOpener, given: Partial<PoolOptions>, ru
     min,
     max,
     idleMs = POOL_IDLE_MS,
-  } = typeof size === 'object' ? { ...size, min: size.min ?? 0 } : { min: size, max: size }
+  } = typeof size === 'object' ? { ...(size as Checked<PoolSize>), min: size.min ?? 0 } : { min: size, max: size }
   if (min !== undefined && max !== undefined && min > max)
     throw new InvalidArgument(`size.min must not be above size.max, got ${min} and ${max}`)
   const spec = actorSpec(name, actor, nurserySettings({}, own.depth, own.graceMs), own.startMethod)

@@ -1,4 +1,5 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import type { ActorOptions } from '../../nursery/nursery-options.ts'
 import type { AnyArguments } from '../../nursery/process/setup-options.ts'
 import type { AnyFunction } from '../../rpc/functions/exposed.ts'
@@ -11,7 +12,7 @@ export interface PoolSize {
   /** The most workers, 1 to 1,024. Default: the number of cores, or `min` if that is more. */
   readonly max?: number
   /** Milliseconds without a task after which a worker above `min` stops. Default 30,000. */
-  readonly idleMs?: number
+  readonly idleMs?: Milliseconds
 }
 
 /** Options for `openPool` and `startPool`. Those of `startActor` apply to each worker. */
@@ -56,7 +57,7 @@ export interface PoolOptions<Args extends unknown[] = AnyArguments> extends Omit
    *
    * A pool without `on` or `maxTasks` gives up sooner: as soon as it has no worker and a new one has failed to start.
    */
-  readonly waitMs?: number
+  readonly waitMs?: Milliseconds
 }
 
 /** Options for the tasks of a pool. */
@@ -70,12 +71,12 @@ export interface PoolTaskOptions {
    * Milliseconds that each task may run before it is cancelled and fails with `DeadlineExceeded`. Time in the queue does
    * not count, nor does time in which the caller's event loop is blocked. Default: no timeout.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: Milliseconds
   /**
    * Milliseconds that a cancelled task may take for its clean-up before its worker is killed, 0 to 2^31-1 or
    * `Infinity`. Default: the pool's `graceMs`.
    */
-  readonly graceMs?: number
+  readonly graceMs?: Milliseconds
   /**
    * Declares that tasks are safe to run more than once. A task whose worker dies then runs up to 3 times in total.
    * Workers on other hosts then also receive tasks before they are free. Errors and timeouts are not retried. Not

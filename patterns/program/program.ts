@@ -9,7 +9,13 @@ import { visible } from '../../node/actor/safe-text.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError, InvalidArgument, ProcessFailed } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionType, type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import {
+  type Checked,
+  type OptionType,
+  type OptionTypes,
+  readOptions,
+  showGiven,
+} from '../../node/input/read-options.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { withNamedWait } from '../../node/scopes/waits.ts'
 import { environment } from '../../nursery/process/environment.ts'
@@ -48,7 +54,7 @@ const SHELLS = new Set(['sh', 'bash', 'dash', 'ash', 'ksh', 'zsh'])
 export class Program {
   readonly #command: string
   readonly #args: readonly string[]
-  readonly #options: RunProcessOptions
+  readonly #options: Checked<RunProcessOptions>
   readonly #spawn: typeof spawnGroup
   readonly #pipes: ProgramPipes
   /** The first failure of its input or output. */

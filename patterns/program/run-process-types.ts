@@ -1,4 +1,5 @@
 import type { Writable } from 'node:stream'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 
 /** Options for `runProcess`. */
 export interface RunProcessOptions {
@@ -17,7 +18,7 @@ export interface RunProcessOptions {
   /** Variables to add to those of this process. `undefined` removes one. Default: none. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined
   /** Milliseconds from SIGTERM to SIGKILL after a cancel, for the program and all its descendants. Default: 2,000. */
-  readonly graceMs?: number | undefined
+  readonly graceMs?: Milliseconds | undefined
 }
 
 /** What a program has written, as UTF-8. An output that was streamed is empty here. */

@@ -13,6 +13,7 @@ import {
 import { untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
+import type { Checked } from '../../node/input/read-options.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { CallScope } from '../../rpc/caller/call-scope.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
@@ -33,7 +34,7 @@ const NEXT_ROUND_MS = 250
 /** A call or stream that may have to wait for a member, or try several. */
 export interface RoutedCall {
   readonly functionId: string
-  readonly options: ServiceOptions
+  readonly options: Checked<ServiceOptions>
   readonly scope: CallScope
   /** Makes the call, and settles when it has ended. */
   readonly attempt: (portal: Portal) => Promise<unknown>

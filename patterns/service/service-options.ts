@@ -2,6 +2,7 @@ import { FIND_OPTIONS, type FindOptions } from '../../discovery/lookup/selection
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, showGiven } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import { CALL_OPTIONS, type CallOptions } from '../../rpc/caller/call-options.ts'
 
 /** Default `waitMs`. @limit Option */
@@ -19,7 +20,7 @@ export interface ServiceOptions extends CallOptions, FindOptions {
    */
   readonly key?: string | number | bigint
   /** Milliseconds, 0 to 2^31-1, that a call waits while no replica can take it. Default 10,000. */
-  readonly waitMs?: number
+  readonly waitMs?: Milliseconds
 }
 
 export const SERVICE_OPTIONS: OptionTypes<ServiceOptions> = {

@@ -1,6 +1,7 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionType, type OptionTypes } from '../../node/input/read-options.ts'
+import { type Checked, type OptionType, type OptionTypes } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import type { MetaEntries } from '../wire/call-meta.ts'
 
@@ -17,7 +18,7 @@ export interface CallOptions {
    * It is a deadline in real time, which the called actor enforces too. It includes any time in which the caller's
    * event loop is blocked. The wait for the function's clean-up, up to `graceMs`, comes on top of it.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: Milliseconds
   /**
    * Declares that the functions are safe to run more than once. A call that loses its connection is then attempted up
    * to 3 times in total, within its scope and timeout. Default: none. Without it, a call is never sent twice. Not
@@ -29,7 +30,7 @@ export interface CallOptions {
    * After that the caller goes on, with a warning unless this is 0, and logs an error that comes later. Default: 1,000,
    * or in a cancelled nursery as long as that waits for its actors.
    */
-  readonly graceMs?: number
+  readonly graceMs?: Milliseconds
 }
 
 const milliseconds = option.milliseconds(0)
@@ -45,7 +46,7 @@ export const CALL_OPTIONS: OptionTypes<CallOptions> = {
 }
 
 /** Options that were given in several steps. Only the command sets `meta`. */
-export type Layered<Options> = Omit<Options, 'signal'> & {
+export type Layered<Options> = Omit<Checked<Options>, 'signal'> & {
   readonly signals: readonly AbortSignal[]
   readonly meta?: MetaEntries
 }
@@ -56,16 +57,16 @@ export const NO_OPTIONS: Layered<object> = { signals: [] }
  * Lays checked options over earlier ones. A signal applies beside the earlier signals; any other option replaces its own.
  * An explicit `undefined` removes an option, and all signals too, so that a clean-up can call without them.
  */
-export function layerOptions<Options extends CallOptions>(
+export function layerOptions<Options extends Checked<CallOptions>>(
   earlier: Layered<Partial<NoInfer<Options>>>,
   options: Options,
 ): Layered<Options> {
-  if (!('signal' in options)) return { ...earlier, ...options }
+  if (!('signal' in options)) return { ...earlier, ...options } as Layered<Options>
   const { signal, ...others } = options
   let { signals } = earlier
   if (signal === undefined) signals = []
   else if (!signals.includes(signal)) signals = [...signals, signal]
-  return { ...earlier, ...others, signals }
+  return { ...earlier, ...others, signals } as Layered<Options>
 }
 
 /** Whether a call with these options needs more than its scope. */
@@ -86,7 +87,7 @@ export interface DrainOptions {
    */
   readonly reason?: string
   /** Milliseconds that calls in flight may take, 0 to 2^31-1. Default: the actor's own `drainMs`, or else 30,000. */
-  readonly drainMs?: number
+  readonly drainMs?: Milliseconds
 }
 
 export const DRAIN_OPTIONS: OptionTypes<DrainOptions> = { reason: option.string(), drainMs: option.milliseconds(0) }

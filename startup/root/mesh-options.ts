@@ -6,6 +6,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, showGiven } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import { checkModules, type ExposedModule } from '../../rpc/functions/exposed.ts'
 import { type StackPolicy, stackPolicyType } from '../../rpc/wire/tree-auth.ts'
 import { type StartMethod, startMethodType } from '../../nursery/events/start-method.ts'
@@ -89,7 +90,7 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
    * its groups and gives the calls in flight this long to finish. The children then do the same. Default: the longest
    * `drainMs` of a child, if any.
    */
-  readonly drainMs?: number
+  readonly drainMs?: Milliseconds
   /**
    * Network type, which sets the probe, suspicion and lease timeouts. Default: the profile of `greenroom up` if it runs
    * on this machine, or else that of the mesh's other machines, or else `loopback`.

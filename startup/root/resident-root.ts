@@ -4,7 +4,7 @@ import { openMesh } from '../../discovery/admission/mesh-files.ts'
 import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { openRendezvousFolder } from '../../discovery/rendezvous/rendezvous-directory.ts'
 import { rendezvousFolders, secretHere } from '../../discovery/admission/stored-mesh.ts'
-import { readOptions } from '../../node/input/read-options.ts'
+import { type Checked, readOptions } from '../../node/input/read-options.ts'
 import { residentRootIn, lockResidentRoot } from './resident-root-lock.ts'
 import { findRootLog } from './resident-root-log.ts'
 import { RUN_OPTIONS, runChecked, type RunOptions } from './run.ts'
@@ -84,7 +84,7 @@ export async function runResidentRoot<T>(
 async function runLocked<T>(
   main: () => T | Promise<T>,
   mesh: string,
-  checked: RunOptions,
+  checked: Checked<RunOptions>,
   newSecret?: Uint8Array,
 ): Promise<T> {
   const { rendezvous } = await openMesh(mesh, newSecret)

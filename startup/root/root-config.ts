@@ -4,6 +4,7 @@ import type { VoteFileOptions } from '../../discovery/shell/vote-file.ts'
 import { setLogLevel } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
+import type { Checked } from '../../node/input/read-options.ts'
 import { guestInvitationOf, type JoinTarget, readJoinTarget } from '../../discovery/admission/join-target.ts'
 import type { TreeSettings } from '../../nursery/process/boot-message.ts'
 import { WARM_ACTORS } from '../../nursery/process/warm-pool.ts'
@@ -47,7 +48,7 @@ const MEMBER_OPTIONS = ['listen', 'announce', 'relay', 'identity', 'arbiter'] as
  * @throws InvalidArgument when options conflict
  */
 export async function loadRootConfig(
-  given: MeshOptions,
+  given: Checked<MeshOptions>,
   isResident = false,
   taker = 'run() or joinMesh()',
 ): Promise<RootConfig> {
@@ -132,7 +133,7 @@ function seatOf(
 }
 
 /** In a deployed folder, the host supplies the options that the program leaves out, and adds those of `--group`. */
-function withHostDefaults(options: MeshOptions): MeshOptions {
+function withHostDefaults(options: Checked<MeshOptions>): Checked<MeshOptions> {
   const defaults = hostDefaults(options.mesh)
   if (defaults === undefined) return options
   const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))

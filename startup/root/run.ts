@@ -3,7 +3,7 @@ import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.t
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { type Checked, type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
 import { ownProcess } from '../../node/system/process-tuning.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -49,7 +49,11 @@ export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {
 }
 
 /** {@link run} for options that {@link RUN_OPTIONS} has already checked. */
-export async function runChecked<T>(main: () => T | Promise<T>, options: RunOptions, isResident = false): Promise<T> {
+export async function runChecked<T>(
+  main: () => T | Promise<T>,
+  options: Checked<RunOptions>,
+  isResident = false,
+): Promise<T> {
   const signals = new ProcessSignals(isResident)
   const unlisten = ignoreUnhandledCancellations()
   const disown = ownProcess()
@@ -94,7 +98,7 @@ export async function runChecked<T>(main: () => T | Promise<T>, options: RunOpti
   }
 }
 
-async function start(options: RunOptions, isResident: boolean, scope: CancelScope): Promise<ActorRuntime> {
+async function start(options: Checked<RunOptions>, isResident: boolean, scope: CancelScope): Promise<ActorRuntime> {
   const unsubscribe = onAbort(options.signal ? [options.signal] : [], () => scope.cancel())
   try {
     return await startRoot(await loadRootConfig(options, isResident), true, scope)

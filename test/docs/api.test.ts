@@ -8,7 +8,7 @@ import { parseSource } from '../../scripts/docs/source.ts'
 
 const PLATFORM_TYPES = `AbortSignal AsyncDisposable AsyncGenerator AsyncIterable AsyncIterableIterator Awaited Date
   Disposable Error Exclude Extract IncomingMessage Iterable IteratorResult NonNullable Omit Parameters Pick Promise
-  PromiseLike PropertyKey Readonly ReadonlyMap Record ReturnType Server Uint8Array URL Writable`.split(/\s+/)
+  PromiseLike PropertyKey Readonly ReadonlyMap Record ReturnType Server Symbol Uint8Array URL Writable`.split(/\s+/)
 
 const TYPE_PARAMETERS =
   `Api Args Class F Fields Fn Functions Input Key L Listed Name One Other Outcome R Receive Result S

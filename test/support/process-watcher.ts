@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
+import { toMs } from '../../node/scopes/times.ts'
 import { type ProcessWatcher, watchProcesses as watchAll } from '../../testing/process-watcher.ts'
 import { deadline } from './headroom.ts'
 
@@ -25,6 +26,6 @@ export function watchProcesses(): ProcessWatcher {
   const watcher = watchAll()
   return {
     list: () => watcher.list(),
-    expectNoneLeft: async (ms = 3_000) => await watcher.expectNoneLeft(deadline(ms)),
+    expectNoneLeft: async (ms = 3_000) => await watcher.expectNoneLeft(deadline(toMs(ms, 'expectNoneLeft'))),
   }
 }

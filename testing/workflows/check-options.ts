@@ -1,6 +1,7 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
+import { type Checked, type OptionTypes, readOptions } from '../../node/input/read-options.ts'
+import type { Milliseconds } from '../../node/scopes/times.ts'
 import type { TestMeshOptions } from '../test-options.ts'
 
 /** What {@link checkWorkflows} can do to a run. */
@@ -24,7 +25,7 @@ export interface CheckWorkflowsOptions extends Pick<TestMeshOptions, 'statespace
   /** Whether a topmost run must return or restart when there is no fault. Turn it off to check a refusal. Default: true. */
   readonly mustSucceed?: boolean
   /** The real milliseconds after which one play counts as hanging. Default: 10,000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: Milliseconds
   /** The log level of all plays. Default: `error`, but unchanged in the first play, which has no fault or that of `only`. */
   readonly logLevel?: NonNullable<TestMeshOptions['logLevel']>
 }
@@ -52,7 +53,7 @@ const CHECK_OPTIONS: OptionTypes<CheckWorkflowsOptions> = {
 }
 
 /** @throws InvalidArgument */
-export function readCheckOptions(options: CheckWorkflowsOptions, scenario: unknown): CheckWorkflowsOptions {
+export function readCheckOptions(options: CheckWorkflowsOptions, scenario: unknown): Checked<CheckWorkflowsOptions> {
   if (typeof scenario === 'function' && options?.modules !== undefined)
     return readOptions('checkWorkflows', options, CHECK_OPTIONS)
   throw new InvalidArgument(

@@ -51,7 +51,7 @@ export async function readBody<T extends object>(
   try {
     const body = readOptions('the request', JSON.parse(Buffer.concat(chunks).toString()) as T, types)
     for (const name of required) if (body[name] === undefined) throw new Error(`the request lacks '${name}'`)
-    return body
+    return body as T
   } catch (error) {
     throw new HttpError(400, describeFailure(error))
   }

@@ -3,6 +3,7 @@ import { types } from 'node:util'
 import { InvalidArgument, LimitExceeded } from '../../../node/errors/errors.ts'
 import * as option from '../../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../../node/input/read-options.ts'
+import { toDate, toMs } from '../../../node/scopes/times.ts'
 import { wallTime } from '../../../node/scopes/clock.ts'
 import { count } from '../../kind/option-types.ts'
 import { MAX_DELAY_MS } from '../../kind/protocol.ts'
@@ -36,7 +37,8 @@ export function readNurseryOptions(given: FlowNurseryOptions): NurserySettings {
   return { atOnce, timeoutMs, first, settle }
 }
 
-export function readWhen(when: unknown): number | Date {
+export function readWhen(given: unknown): number | Date {
+  const when = toMs(toDate(given), 'flow.sleep')
   const ms = types.isDate(when) ? when.getTime() - wallTime() : when
   if (typeof ms === 'number' && ms <= MAX_DELAY_MS) return when as number | Date
   throw new InvalidArgument(
@@ -68,7 +70,8 @@ export function encodeShown(value: unknown): Uint8Array {
 }
 
 function readDate(given: unknown, path: string): Date {
-  if (types.isDate(given) && given.getTime() - wallTime() <= MAX_DELAY_MS) return given
+  const date = toDate(given)
+  if (types.isDate(date) && date.getTime() - wallTime() <= MAX_DELAY_MS) return date
   throw new InvalidArgument(
     `${path} must be a valid Date up to 100 years from now, as in new Date(flow.now() + 60_000), got ${showGiven(given)}`,
   )

@@ -135,7 +135,7 @@ export class Execution {
   async #sleep(name: string, given: unknown): Promise<void> {
     checkName(name, "a sleep's name")
     const when = readWhen(given)
-    if (looksLikeTimestamp(when, this.#sequencer.time))
+    if (looksLikeTimestamp(given, this.#sequencer.time))
       this.#effects.warn(
         `sleeps for decades in '${name}', whose milliseconds look like a timestamp: pass new Date(time)`,
       )

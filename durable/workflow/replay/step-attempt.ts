@@ -3,7 +3,7 @@ import { hash } from 'node:crypto'
 import { areaLog } from '../../../node/actor/log.ts'
 import { Cancelled, describeCauses, describeError, InvalidArgument } from '../../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../../node/errors/hidden-values.ts'
-import { readOptions, showGiven } from '../../../node/input/read-options.ts'
+import { type Checked, readOptions, showGiven } from '../../../node/input/read-options.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { startRealTimer, startTimer, stopTimer } from '../../../node/scopes/clock.ts'
 import { inContextCopy, type SavedContext } from '../../../node/scopes/saved-context.ts'
@@ -38,7 +38,7 @@ const MAX_ERROR_LENGTH = 500
 const STEP_ENDED = new Cancelled('its workflow', 'the step has ended')
 
 /** The checked arguments of `flow.step`. */
-export interface StepCode extends StepRetry {
+export interface StepCode extends Checked<StepRetry> {
   readonly name: string
   readonly fn: (step: FlowStep) => unknown
   /** Where the code has called `flow.step`. */

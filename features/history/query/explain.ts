@@ -1,7 +1,7 @@
 import { type ActorRef, GreenroomError } from '../../../node/errors/errors.ts'
 import type { HistoryEntry } from '../../../node/history/history-entry.ts'
 import { sameName } from '../../../node/input/names.ts'
-import { showGiven } from '../../../node/input/read-options.ts'
+import { type Checked, showGiven } from '../../../node/input/read-options.ts'
 import type { Explanation, HistorySourceOptions } from '../history-types.ts'
 import { isNamed } from '../store/entry-filter.ts'
 import { CauseChain, isEnding, livesIn } from './cause-chain.ts'
@@ -9,7 +9,7 @@ import { EntryLookup } from './entry-lookup.ts'
 import { MeshStores, type Survey } from './mesh-stores.ts'
 
 /** Implements `explainActor`. */
-export async function explain(given: string, options: HistorySourceOptions): Promise<Explanation> {
+export async function explain(given: string, options: Checked<HistorySourceOptions>): Promise<Explanation> {
   await using stores = new MeshStores(options)
   const survey = await stores.survey({})
   const lookup = new EntryLookup(survey)

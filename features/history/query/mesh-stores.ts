@@ -5,6 +5,7 @@ import type { MemberSnapshot } from '../../../discovery/shell/snapshot.ts'
 import { describeError, GreenroomError, ProtocolError, showActor } from '../../../node/errors/errors.ts'
 import { readEnv } from '../../../node/input/environment.ts'
 import * as v from '../../../node/input/shapes.ts'
+import type { Checked } from '../../../node/input/read-options.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { failAfterLoopTime } from '../../../node/scopes/fail-after-loop-time.ts'
 import { failAfter } from '../../../node/scopes/timeouts.ts'
@@ -49,7 +50,7 @@ export class MeshStores implements AsyncDisposable {
   readonly #local: readonly HistorySource[]
   #observer: MeshObserver | undefined
 
-  constructor({ mesh, timeoutMs = HISTORY_TIMEOUT_MS }: HistorySourceOptions) {
+  constructor({ mesh, timeoutMs = HISTORY_TIMEOUT_MS }: Checked<HistorySourceOptions>) {
     const own = runtimeHere()?.options
     const name = mesh ?? own?.mesh ?? (readEnv('GREENROOM_MESH') || DEFAULT_MESH)
     const isPrivate = name === own?.mesh && own.files === undefined

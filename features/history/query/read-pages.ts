@@ -1,5 +1,6 @@
 import { stampOf } from '../../../node/history/hybrid-clock.ts'
 import { sleep } from '../../../node/scopes/timeouts.ts'
+import type { Checked } from '../../../node/input/read-options.ts'
 import type { HistoryOptions } from '../history-types.ts'
 import type { Page } from '../store/history-source.ts'
 import { mergeStores } from './merge-stores.ts'
@@ -11,7 +12,7 @@ const HISTORY_POLL_MS = 500
 const MAX_REMEMBERED = 100_000
 
 /** Implements `readHistory`, a page at a time. */
-export async function* readPages(options: HistoryOptions): AsyncGenerator<Page, void> {
+export async function* readPages(options: Checked<HistoryOptions>): AsyncGenerator<Page, void> {
   const { since, actors, types, follow = false } = options
   const filter = { from: since === undefined ? undefined : stampOf(Math.floor(Number(since))), actors, types }
   await using stores = new MeshStores(options)

@@ -1,4 +1,5 @@
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
+import type { Checked } from '../../../node/input/read-options.ts'
 import type { HistoryGap, HistorySourceOptions, HistoryVerification } from '../history-types.ts'
 import { type ChainEnd, headOf } from '../store/batch.ts'
 import { scanSegment } from '../store/scan-segment.ts'
@@ -9,7 +10,7 @@ import { gapsAround, type Replica, replicasIn } from './replicas.ts'
 const NO_ENTRIES = { to: '' }
 
 /** Implements `verifyHistory`. It fetches the stored bytes, so it relies on no host's own verdict. */
-export async function verifyStores(options: HistorySourceOptions): Promise<HistoryVerification> {
+export async function verifyStores(options: Checked<HistorySourceOptions>): Promise<HistoryVerification> {
   await using mesh = new MeshStores(options)
   const { stores, gaps } = await mesh.survey(NO_ENTRIES)
   const found = [...gaps, ...stores.flatMap(({ listing }) => listing.gaps)]
