@@ -216,10 +216,17 @@ describe('replays', () => {
     expect(message).toContain('in a replay of order')
   })
 
+  const yearOf = (time: number): number => new Date(time).getUTCFullYear()
+  const hourOf = (time: number): number => new Date(time).getUTCHours()
   const CLOCK_READS: Record<string, (start: number) => boolean> = {
     'a deadline in five years': (start) => Date.now() < start + 5 * 365 * DAY,
     'the weekday': (start) => new Date().getUTCDay() === (new Date(start).getUTCDay() + 3) % 7,
     'a duration': () => Math.abs(Date.now() - Date.now()) > DAY,
+    'Temporal.Now.instant': (start) => Temporal.Now.instant().epochMilliseconds < start + 365 * DAY,
+    'Temporal.Now.zonedDateTimeISO': (start) => Temporal.Now.zonedDateTimeISO().year > yearOf(start) + 1,
+    'Temporal.Now.plainDateTimeISO': (start) => Temporal.Now.plainDateTimeISO().year > yearOf(start) + 1,
+    'Temporal.Now.plainDateISO': (start) => Temporal.Now.plainDateISO('Asia/Tokyo').year > yearOf(start) + 1,
+    'Temporal.Now.plainTimeISO': (start) => (Temporal.Now.plainTimeISO('UTC').hour + 24 - hourOf(start)) % 24 > 2,
   }
   test.each(Object.keys(CLOCK_READS))('a branch on %s is found', async (name) => {
     const body: Body = async (flow) => CLOCK_READS[name]!(flow.now()) && (await charge(flow))
@@ -239,17 +246,20 @@ describe('replays', () => {
       const stored = await flow.step('read', () => new Date())
       expect([stored instanceof Date, stored.constructor === Date]).toEqual([true, true])
       expect(outside(() => Date.now()) - stored.getTime()).toBeLessThan(DAY)
+      expect(outside(() => Temporal.Now.instant()).epochMilliseconds - stored.getTime()).toBeLessThan(DAY)
       for (let day = 1; day <= 12; day++) await flow.sleep('day', new Date(Date.now() + day * DAY))
     }
     await check(body, { faults: [] })
   })
 
-  test('Date is restored, also if a replay hangs', async () => {
+  test('Date and Temporal.Now are restored, also if a replay hangs', async () => {
+    const now = Object.getOwnPropertyDescriptors(Temporal.Now)
     const original = Date
     const body: Body = async (flow) => Date.now() > flow.now() + DAY && (await new Promise(() => {}))
     expect((await failureOf(check(body, { timeoutMs: deadline(300) }))).message).toContain('the replays')
     expect(Date).toBe(original)
     expect(new Date().constructor).toBe(original)
+    expect(Object.getOwnPropertyDescriptors(Temporal.Now)).toEqual(now)
   })
 
   test('a stuck run is a finding, although the scenario does not wait for it', async () => {

@@ -41,8 +41,8 @@ export class WorkflowCheckFailed extends GreenroomError {
  *   `Cancelled` if it has used `currentSignal()` or called an entity, as an aborted request does.
  *
  * A stuck run fails the check too. So does code that takes another path in any of up to 100 replays without effects.
- * In those, `Date.now()` and `new Date()` jump ahead by up to years. The global `Date` is wrapped meanwhile, but other code
- * reads the usual time.
+ * In those, `Date.now()`, `new Date()` and `Temporal.Now` jump ahead by up to years. Those globals are wrapped meanwhile,
+ * but other code reads the usual time.
  *
  * Time skips ahead while all runs wait, and the scenario is in `result()`, `watch()` or `sleep`, or polls. It never skips
  * while a step works, so let a slow mock use `sleep`. It also waits for the scenario's HTTP requests, files, programs and

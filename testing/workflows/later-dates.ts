@@ -6,13 +6,18 @@ const MAX_AHEAD_MS = 50 * 365 * 86_400_000
 
 const clocks = new AsyncLocalStorage<{ readonly jumpMs: number; aheadMs: number }>()
 
-/** Runs a function whose clock jumps ahead before each read, so that durations differ too. It needs {@link wrapDate}. */
+/** Runs a function whose clock jumps ahead before each read, so that durations differ too. It needs {@link wrapClocks}. */
 export function withJumpingClock<T>(jumpMs: number, body: () => T): T {
   return clocks.run({ jumpMs, aheadMs: 0 }, body)
 }
 
-/** Wraps the global `Date`, which may be a test runner's fake. Returns a function that restores it. */
-export function wrapDate(): () => void {
+/** Wraps `Date` and `Temporal.Now`, which may be a test runner's fakes. Returns a function that restores them. */
+export function wrapClocks(): () => void {
+  const restores = [wrapDate(), wrapTemporalNow()]
+  return () => restores.forEach((restore) => restore())
+}
+
+function wrapDate(): () => void {
   const original = Date
   const now = (): number => original.now() + jump()
   globalThis.Date = new Proxy(original, {
@@ -26,6 +31,21 @@ export function wrapDate(): () => void {
     globalThis.Date = original
     original.prototype.constructor = constructor
   }
+}
+
+/** Replaces the functions themselves, because a module may have kept the object. */
+function wrapTemporalNow(): () => void {
+  // Node can be built without Temporal, and a test runner's sandbox may lack it.
+  if (typeof Temporal === 'undefined') return () => {}
+  const { Now } = Temporal
+  const originals = Object.getOwnPropertyDescriptors(Now)
+  const read = Now.instant.bind(Now)
+  Now.instant = () => read().add({ milliseconds: Math.round(jump()) })
+  Now.zonedDateTimeISO = (zone = Now.timeZoneId()) => Now.instant().toZonedDateTimeISO(zone)
+  Now.plainDateTimeISO = (zone) => Now.zonedDateTimeISO(zone).toPlainDateTime()
+  Now.plainDateISO = (zone) => Now.zonedDateTimeISO(zone).toPlainDate()
+  Now.plainTimeISO = (zone) => Now.zonedDateTimeISO(zone).toPlainTime()
+  return () => void Object.defineProperties(Now, originals)
 }
 
 function jump(): number {

@@ -21,7 +21,7 @@ import { openObservedMesh, type TestMesh } from '../test-mesh.ts'
 import type { TestMeshOptions } from '../test-options.ts'
 import { Activity, PATIENCE_MS } from './activity.ts'
 import { Faults, type PossibleFault } from './faults.ts'
-import { wrapDate } from './later-dates.ts'
+import { wrapClocks } from './later-dates.ts'
 import { findOtherPath } from './other-paths.ts'
 import type { PlayStore } from './play-store.ts'
 import type { RunObserver } from './replays.ts'
@@ -31,7 +31,7 @@ const POLL_MS = 2
 /** After work has lasted this long, the clock follows real time. The work may be waiting for a timeout. */
 const FROZEN_MS = 250
 const REPLAY_RULE =
-  'If a replay of unchanged code takes another path, use flow.now() instead of Date, and get random numbers and other reads from a step'
+  'If a replay of unchanged code takes another path, use flow.now() instead of Date and Temporal.Now, and get random numbers and other reads from a step'
 
 /** The trees in the error of a play in which no single run is to blame. @limit Internal */
 const DRAWN_TREES = 3
@@ -104,7 +104,7 @@ class Play implements RunObserver, Disposable {
   readonly #faults: Faults
   readonly #stuck = Promise.withResolvers<Finding>()
   #phase: 'scenario' | 'review' | 'over' = 'scenario'
-  #restoreDate: (() => void) | undefined
+  #restoreClocks: (() => void) | undefined
 
   constructor(options: PlayOptions, clock: ManualClock, store: PlayStore | undefined) {
     this.#store = store
@@ -150,7 +150,7 @@ class Play implements RunObserver, Disposable {
 
   [Symbol.dispose](): void {
     this.#phase = 'over'
-    this.#restoreDate?.()
+    this.#restoreClocks?.()
     this.#activity[Symbol.dispose]()
   }
 
@@ -192,7 +192,7 @@ class Play implements RunObserver, Disposable {
       const path = `${culprit.name} ${shape} ${status}`
       if (this.#phase === 'over' || begunAt === undefined || replayed.has(path)) continue
       replayed.add(path)
-      this.#restoreDate ??= wrapDate()
+      this.#restoreClocks ??= wrapClocks()
       const problem = await findOtherPath(culprit, fault !== undefined)
       if (problem !== undefined)
         return { problem: `in a replay of ${culprit.name}, ${problem}\n${REPLAY_RULE}`, culprit }
