@@ -13,7 +13,7 @@ const ambient = new AsyncLocalStorage<CancelScope | undefined>()
 const checkpointCounts = new WeakMap<Cancelled, number>()
 /** The reasons that have aborted a signal. No other cancel can have reached a library. */
 export const signalledCancels: WeakSet<Cancelled> = new WeakSet()
-let onLateWork: ((scope: CancelScope, block: CancelScope) => void) | undefined
+const advisedCancels = new WeakSet<Cancelled>()
 
 /** Identifies an incoming call. */
 export interface CallRef {
@@ -190,6 +190,7 @@ export class CancelScope extends CancelListener {
 
   /** Adds a listener, or notifies it at once if already cancelled. */
   link(listener: CancelListener): void {
+    if (this.#reason !== undefined) this.#noteNewWork()
     if (this.#reason !== undefined) this.inform(listener, this.#reason)
     else if (this.#heir === undefined) this.adopt(listener)
     else this.#heir.link(listener)
@@ -310,16 +311,25 @@ export class CancelScope extends CancelListener {
     this.#controller.abort(this.#reason)
   }
 
+  /** Explains the cancel to code that runs in a block which has ended, unless the whole actor is stopping. */
   #noteNewWork(): void {
-    if (this.#reason === undefined) return
-    const block = this.lineage().findLast((one) => one.#reason === this.#reason)!
-    if (block.#hasEnded) onLateWork?.(this, block)
+    const { reason } = this
+    if (reason === undefined || currentScope().reason !== reason) return
+    const scopes = currentScope().lineage()
+    const block = scopes.findLast((one) => one.#reason === reason)!
+    if (block.#hasEnded && !scopes.at(-1)!.cancelled) adviseDetach(reason, block.call)
   }
 }
 
-/** Sets the function that is told when work begins in a cancelled block that has ended. */
-export function watchLateWork(handler: typeof onLateWork): void {
-  onLateWork = handler
+/** Adds the cause and the cure to a reason's message. A new error would not do: scopes know a reason by its identity. */
+function adviseDetach(reason: Cancelled, call: CallRef | undefined): void {
+  if (advisedCancels.has(reason)) return
+  advisedCancels.add(reason)
+  const what = call === undefined ? 'a block' : `a block of ${call.functionId}`
+  const cure = 'if others share a timer, a connection or a queue that was begun there, begin it in detach()'
+  const message = `${reason.message}. This work runs in ${what} that has ended: ${cure}`
+  reason.stack &&= reason.stack.replace(reason.message, () => message)
+  reason.message = message
 }
 
 /** How many operations began after this cancel, and threw it. The number keeps rising in a loop that catches it. */

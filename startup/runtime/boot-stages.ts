@@ -14,8 +14,7 @@ import { ProcessMeter } from '../../node/actor/process-meter.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import type { NetworkOptions } from '../../node/network/network-options.ts'
 import { type Network, startNetwork } from '../../node/network/network.ts'
-import { type CancelScope, setOwner, setProcessScope, watchLateWork } from '../../node/scopes/cancel-scope.ts'
-import { warnOfLateWork } from '../../node/actor/detach.ts'
+import { type CancelScope, setOwner, setProcessScope } from '../../node/scopes/cancel-scope.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
 import { serveInstances } from '../../rpc/functions/exposed.ts'
@@ -118,7 +117,6 @@ export function createActor(boot: Boot, network: Network): LocalActor {
   for (const hook of hooks) Object.assign(actor, hook.actor)
   if (options.sharesProcess === true) setOwner(scope, name)
   else teardown.add(setProcessScope(scope, name))
-  watchLateWork(warnOfLateWork)
   teardown.add(becomeActor(actor, scope))
   const events = new ActorEvents(self)
   const observation = new Observation(events, nameLogs(name, self.id, scope))

@@ -1,23 +1,30 @@
 // Shared work belongs to the actor.
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import {
+  broadcast,
+  type Cancelled,
   cancelScope,
+  claim,
   currentActor,
   currentSignal,
   detach,
+  failAfter,
   moveOnAfter,
   openNursery,
+  runProcess,
   service,
   shield,
   sleep,
+  topic,
+  waitForActor,
 } from '../../../index.ts'
 import { book, deadlines, finished, gate, rows, seats, work } from '../../nursery/fixtures/desk.ts'
-import { begun, logged, useDeskMesh } from '../../nursery/support/desk-mesh.ts'
+import { begun, useDeskMesh } from '../../nursery/support/desk-mesh.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
+import { connect, isConnected, query, shared } from './fixtures/shared-connection.ts'
 
 expectNothingLeft()
 const here = useDeskMesh()
@@ -62,52 +69,80 @@ test('detach throws what its function throws, and refuses a promise', () => {
   expect(() => detach(Promise.resolve() as never)).toThrow('detach takes a function')
 })
 
+const ADVICE = /\. This work runs in a block( of \S+)? that has ended: .* detach\(\)$/
+
+/** Calls a function in the scope of a block that has timed out, as a timer of that block would. */
+async function afterTimeout<T>(callback: () => T): Promise<Awaited<T>> {
+  let inBlock!: ReturnType<typeof AsyncLocalStorage.snapshot>
+  await moveOnAfter(1, async () => {
+    inBlock = AsyncLocalStorage.snapshot()
+    await sleep(Infinity)
+  })
+  return await inBlock(callback)
+}
+
 test.each<[string, () => unknown]>([
   ['sleeps', () => sleep(1)],
+  ['sleeps within a time limit', () => failAfter(1_000, () => sleep(1))],
   ['calls a portal', () => here.portal.run(work, 'w')],
+  ['calls a portal with a timeout', () => here.portal.with({ timeoutMs: 1_000 }).run(work, 'w')],
   ['calls a service', () => service('desks').run(work, 'w')],
+  ['broadcasts', () => broadcast({ group: 'desks' }, work, 'w')],
   ['reads a stream', () => here.portal.run(rows, 'r').next()],
   ['calls an entity', () => seats.get('7A').run(book, 'w')],
+  ['reads an entity', () => seats.get('7A').read()],
+  ['publishes', () => topic('news').publish(1)],
+  ['waits for an actor', () => waitForActor('nobody')],
+  ['claims a name', () => claim('desk')],
+  ['runs a program', () => runProcess(process.execPath, ['--version'])],
   ['opens a nursery', () => openNursery(() => {})],
   ['takes the signal', () => currentSignal().throwIfAborted()],
-])('a timer of a cancelled block that %s gets one warning, which names detach', async (_, tick) => {
-  const failures: unknown[] = []
-  let timer: NodeJS.Timeout | undefined
-  await here.mesh.act(() =>
-    moveOnAfter(1, async () => {
-      timer = setInterval(() => void Promise.try(tick).catch((error: unknown) => failures.push(error)), 10)
-      await sleep(Infinity)
-    }),
-  )
-  await logged(here, /its 1 ms were over.*detach\(\)/)
-  const before = failures.length
-  await eventually('the timer has gone on', () => failures.length > before + 20)
-  clearInterval(timer)
-  expect(here.lines).toHaveLength(1)
-})
-
-test('losers that fail once get no warning, even with clean-ups that fail too', () =>
+])('a callback of an ended block that %s fails with an error that says so, and names detach', (_, callback) =>
   here.mesh.act(async () => {
-    const lose = async () => {
-      await delay(20)
-      await sleep(1)
-        .catch(() => sleep(1))
-        .catch(() => sleep(1))
-    }
-    let losers!: Promise<unknown[]>
-    await moveOnAfter(1, async () => {
-      losers = Promise.all(Array.from({ length: 100 }, () => failureOf(lose())))
+    const error = (await failureOf(afterTimeout(callback))) as Cancelled
+    expect(error).toMatchObject({ code: 'CANCELLED', why: 'its 1 ms were over' })
+    expect(error.message).toMatch(ADVICE)
+    expect(error.stack).toContain(error.message)
+    expect(here.lines).toEqual([])
+  }),
+)
+
+test('the advice is given once, also to a callback of an inner block that has succeeded', () =>
+  here.mesh.act(async () => {
+    let inBlock!: ReturnType<typeof AsyncLocalStorage.snapshot>
+    await moveOnAfter(20, async () => {
+      inBlock = await failAfter(60_000, () => AsyncLocalStorage.snapshot())
       await sleep(Infinity)
     })
-    expect(await losers).toHaveLength(100)
-    expect(here.lines).toEqual([])
+    await failureOf(inBlock(() => sleep(1)))
+    const { message } = (await failureOf(inBlock(() => sleep(1)))) as Cancelled
+    expect(message.match(/detach/g)).toHaveLength(1)
   }))
 
-test('a cancelled block that is still open gets no warning, also after its shield has run out', () =>
+test('a request that fails on the connection of a cancelled call learns of that call', () =>
   here.mesh.act(async () => {
-    await moveOnAfter(1, async () => {
+    const { portal } = await here.mesh.startActor('cache', { modules: [shared] })
+    const cancel = new AbortController()
+    const first = failureOf(portal.with({ signal: cancel.signal }).run(connect))
+    await eventually('it has connected', isConnected)
+    cancel.abort()
+    await first
+    const { message } = (await failureOf(portal.run(query))) as Error
+    expect(message).toMatch(ADVICE)
+    expect(message).toContain('shared-connection#connect')
+  }))
+
+test('a cancelled block that is still open gets no advice, also after its shield has run out', () =>
+  here.mesh.act(async () => {
+    const { value } = await moveOnAfter(1, async () => {
       await failureOf(shield(5, () => sleep(Infinity)))
-      for (let n = 0; n < 5; n++) await Promise.all([delay(160), failureOf(sleep(1))])
+      return await failureOf(sleep(1))
     })
-    expect(here.lines).toEqual([])
+    expect((value as Cancelled).message).toMatch(/its 1 ms were over$/)
   }))
+
+test('work that is left when its actor has stopped gets no advice, because detach would not help', async () => {
+  const inBlock = await here.clerk.act(() => afterTimeout(() => AsyncLocalStorage.snapshot()))
+  await here.clerk.leave()
+  expect(((await failureOf(inBlock(() => sleep(1)))) as Cancelled).message).not.toContain('detach')
+})
