@@ -1,6 +1,5 @@
-import { isSuppressed } from '../node/scopes/cancellation-errors.ts'
 import { describeError, RemoteActorError, showActor } from '../node/errors/errors.ts'
-import { isError } from '../node/errors/is-error.ts'
+import { isError, isSuppressed } from '../node/errors/is-error.ts'
 
 /** Lines in a failed nursery's message. @limit Internal */
 // The last line counts the omitted failures.
@@ -43,7 +42,7 @@ function describe(error: unknown, depth: number): string {
     const text = describeError(error)
     if (!isError(error) || depth >= MAX_TREE_CAUSES) return text
     if (isSuppressed(error))
-      return `${text}\nraised ${describe(error.error, depth + 1)}\nwhile ending after ${describe(error.suppressed, depth + 1)}`
+      return `${describe(error.suppressed, depth + 1)}\nthen a disposal raised ${describe(error.error, depth + 1)}`
     // Skip a cause that the message already quotes.
     const isQuoted = error.cause === undefined || text.includes(describeError(error.cause))
     return isQuoted ? text : `${text}\ncaused by ${describe(error.cause, depth + 1)}`

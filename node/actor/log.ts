@@ -6,7 +6,7 @@ import { escapeLogText, truncate, visible } from './safe-text.ts'
 import { withPriority } from './journal.ts'
 import { LogBuffer, MAX_LINE_TEXT } from './log-buffer.ts'
 import { PerActor } from '../scopes/per-actor.ts'
-import { isError } from '../errors/is-error.ts'
+import { isError, isSuppressed, thrownInOrder } from '../errors/is-error.ts'
 import { showGiven } from '../input/read-options.ts'
 import { withoutHiddenValues } from '../errors/hidden-values.ts'
 
@@ -149,6 +149,7 @@ function showCall(call: CallRef | undefined): string {
 }
 
 function show(detail: unknown): string {
+  if (isSuppressed(detail)) return thrownInOrder(detail).map(show).join('\nthen ')
   if (isError(detail)) return detail.stack ?? String(detail)
   return typeof detail === 'string'
     ? detail

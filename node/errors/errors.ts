@@ -1,5 +1,5 @@
 import { withoutHiddenValues } from './hidden-values.ts'
-import { isError } from './is-error.ts'
+import { isError, isSuppressed, thrownInOrder } from './is-error.ts'
 
 /** The name and peer id of an actor, as errors and portals show it. */
 export interface ActorRef {
@@ -310,10 +310,17 @@ export function describeError(error: unknown): string {
   try {
     if (!isError(error)) return withoutHiddenValues(describeValue(error))
     const name = error.name === 'Error' ? (error.constructor?.name ?? 'Error') : error.name
-    return error.message === '' ? name : withoutHiddenValues(`${name}: ${error.message}`)
+    const message = isSuppressed(error) ? describeSuppressed(error) : error.message
+    return message === '' ? name : withoutHiddenValues(`${name}: ${message}`)
   } catch {
     return 'a value that cannot be shown'
   }
+}
+
+/** Names the cause first. No message is cut, because `hideErrors` looks for whole ones in the errors that quote them. */
+function describeSuppressed(error: Error): string {
+  const parts = thrownInOrder(error).map(describeError)
+  return `${parts.join('; then ')}${error.message === '' ? '' : ` (${error.message})`}`
 }
 
 /** An object without a text of its own is shown by its fields. */
@@ -335,10 +342,11 @@ function cut(text: string): string {
 /** Up to two causes that an error's message lacks, each after `; caused by`. `fetch failed` alone explains nothing. */
 export function describeCauses(error: unknown, causesLeft = 2): string {
   try {
-    if (!isError(error) || error.cause === undefined || causesLeft === 0) return ''
-    const cause = cut(describeError(error.cause))
+    const [first] = thrownInOrder(error)
+    if (!isError(first) || first.cause === undefined || causesLeft === 0) return ''
+    const cause = cut(describeError(first.cause))
     const isKnown = describeError(error).includes(cause)
-    return `${isKnown ? '' : `; caused by ${cause}`}${describeCauses(error.cause, causesLeft - 1)}`
+    return `${isKnown ? '' : `; caused by ${cause}`}${describeCauses(first.cause, causesLeft - 1)}`
   } catch {
     return ''
   }

@@ -1,5 +1,5 @@
 import { Cancelled, GreenroomError } from '../errors/errors.ts'
-import { isError } from '../errors/is-error.ts'
+import { isError, isSuppressed } from '../errors/is-error.ts'
 import { currentScope, signalledCancels } from './cancel-scope.ts'
 
 /** Node's and axios's codes for an aborted signal. Most libraries use the web's name `AbortError` instead. */
@@ -50,11 +50,6 @@ export function consistsOf(error: unknown, test: (error: unknown) => boolean, in
   } catch {
     return false
   }
-}
-
-/** Detects a `SuppressedError` from `using` by its shape, because Safari and compilers have classes of their own. */
-export function isSuppressed(error: unknown): error is Error & { error: unknown; suppressed: unknown } {
-  return isError(error) && 'suppressed' in error && 'error' in error
 }
 
 /** Records the operation that a cancellation interrupted. The first, innermost one wins. */

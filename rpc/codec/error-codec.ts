@@ -1,7 +1,7 @@
 import { classId, type ErrorClass, errorClass } from '../../node/errors/error-classes.ts'
 import { describeId, describeSource, type ErrorSource, noteId, noteSource } from '../../node/errors/error-source.ts'
 import { type ActorRef, describeError, ProtocolError, RemoteActorError, showActor } from '../../node/errors/errors.ts'
-import { isError } from '../../node/errors/is-error.ts'
+import { isError, thrownInOrder } from '../../node/errors/is-error.ts'
 import { ErrorValue, replaceErrors } from './error-value.ts'
 import { COST, HeapMeter } from './heap-budget.ts'
 import { indexCost } from './record-shape.ts'
@@ -132,7 +132,9 @@ function sentStack(wire: unknown): string {
 }
 
 function encodeThrown(given: unknown, depth: number, budget: Budget, stack?: string): EncodedThrown {
-  const thrown = budget.replace?.(given) ?? given
+  // At the last level, a SuppressedError would arrive without its parts, so its cause takes its place.
+  const kept = depth < budget.depth ? given : (attempt(() => thrownInOrder(given)[0]) ?? given)
+  const thrown = budget.replace?.(kept) ?? kept
   if (!isError(thrown)) {
     const sent = budget.props ? portable(thrown, depth, budget) : undefined
     return { ...(sent ?? { value: safeText(() => describeError(thrown), budget) }), ...describeId(thrown) }

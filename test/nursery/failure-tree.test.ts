@@ -37,13 +37,12 @@ describe('the text of several failures', () => {
     )
   })
 
-  test('shows both errors of a SuppressedError', () => {
+  test('shows both errors of a SuppressedError, the cause first', () => {
     expect(tree(new SuppressedError(new TypeError('closing'), new RangeError('block'), 'both'), 1)).toBe(
       [
         '2 failures in a nursery of root:',
-        '├─ SuppressedError: both',
-        '│  raised TypeError: closing',
-        '│  while ending after RangeError: block',
+        '├─ RangeError: block',
+        '│  then a disposal raised TypeError: closing',
         '└─ 1',
       ].join('\n'),
     )

@@ -1,3 +1,4 @@
+import { isSuppressed } from '../../../node/errors/is-error.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 
 /** Maximum nesting of a printed value, which prevents a stack overflow. */
@@ -5,7 +6,7 @@ export const MAX_VALUE_DEPTH = 200
 
 /**
  * Converts a value for JSON. Dates, bigints and non-finite numbers become strings, and bytes become base64. Maps and
- * sets become arrays. Errors keep name, message, code and cause. Undefined becomes null.
+ * sets become arrays. Errors keep name, message, code, cause and suppressed errors. Undefined becomes null.
  *
  * @throws CommandError `NO_JSON` when the value is circular or nested deeper than 200 levels
  */
@@ -52,6 +53,7 @@ export function toPlain(value: unknown, convert: (value: unknown) => unknown, de
       message,
       ...(code === undefined ? {} : { code: inner(code) }),
       ...(cause === undefined ? {} : { cause: inner(cause) }),
+      ...(isSuppressed(value) && { suppressed: inner(value.suppressed), error: inner(value.error) }),
     }
   }
   return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, inner(part)]))

@@ -42,6 +42,7 @@ const UNFORESEEN = {
   'a quoted cause': () => new Error(`the move has failed: ${ofPackage().message}`, { cause: ofPackage() }),
   'a property': () => Object.assign(new Error('the move has failed'), { details: [{ error: ofPackage() }] }),
   'one of several': () => new AggregateError([new Error('mine'), ofPackage()]),
+  'a suppressed error': () => new SuppressedError(new Error('mine'), ofPackage()),
 }
 type Fault = keyof typeof UNFORESEEN | 'own' | 'own value' | 'bug'
 
