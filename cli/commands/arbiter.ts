@@ -52,7 +52,7 @@ async function reset(meshView: MeshView, isConfirmed: boolean): Promise<void> {
   if (!isConfirmed && election.mode !== 'quorum')
     throw badOption(
       `${visible(election.waits ?? 'there is no arbiter')}\nThis would make the machine of ${showRef(root)} the only elector. ` +
-        'Are the missing machines really off? If they are only cut off, a name can get two holders. To go on, add --yes',
+        'Are the missing machines really off? If they are only cut off, or later start while cut off, a name can get two holders. To go on, add --yes',
     )
   await ask(portal, RESET_ARBITER)
   for (; meshView.arbiter() === null; await sleep(POLL_MS)) await meshView.refresh()

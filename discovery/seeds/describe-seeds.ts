@@ -1,5 +1,6 @@
 // Tells the election what the option `join` leads to. See `core/election/founding.ts`.
 import { hostname } from 'node:os'
+import { readEnv } from '../../node/input/environment.ts'
 import { withoutPeer } from '../../node/network/connections/multiaddrs.ts'
 import { DNS_CACHE_MS } from '../core/election/closed-seats.ts'
 import type { Seeds } from '../core/state/seat-state.ts'
@@ -38,10 +39,15 @@ export function seedsNow(
   const start = seedsAtStart(join)
   const resolved = join.places.map((place) => ownersAt(state, place, withoutDoubles(place, foundAt(place) ?? [])))
   const hasSeveral = (found: Found): boolean => new Set(found.flatMap(({ peerId }) => peerId ?? [])).size > 1
+  const addresses = [...start.addresses.slice(0, join.hints.length), ...resolved.flat()]
+  const machines = new Set(addresses.map(({ address, peerId }) => peerId ?? address))
+  // Kubernetes replaces a lost pod without its files, so there the only pod of a name is no fixed machine.
+  const isPod = readEnv('KUBERNETES_SERVICE_HOST') !== undefined
   return {
-    addresses: [...start.addresses.slice(0, join.hints.length), ...resolved.flat()],
+    addresses,
     nameAll: start.nameAll || resolved.some(hasSeveral),
     mayBeLate: start.mayBeLate && ageMs < 2 * DNS_CACHE_MS,
+    mayBeAlias: join.places.some(isName) && machines.size < 3 && !isPod,
   }
 }
 

@@ -16,7 +16,9 @@ import { type Host, makeNetwork, whyNoNetwork } from './support/network.ts'
 const PORT = 4001
 /** Longer than a verdict, an election and a grace period in profile `lan`. */
 const RECOVERY_MS = 40_000
-const WAYS = ['an invitation', "one host's address", 'a list', 'DNS', 'mDNS'] as const
+/** Longer than a name may take to list a host. */
+const LATE_DNS_MS = 100_000
+const WAYS = ['an invitation', "one host's address", 'a list', 'DNS', 'an alias', 'mDNS'] as const
 
 const namesOf = (members: readonly Member[]): string[] => members.map(({ name }) => name)
 
@@ -61,12 +63,13 @@ describe.skipIf(whyNoNetwork() !== undefined)('electors (needs root)', { timeout
       const runtimeDir = join(runtime.path, `${WAYS.indexOf(way)}-${host.number}`)
       const isInvited = way === 'an invitation' && host.number > 1
       if (!isInvited) shareSecret('hosts', [runtimeDir], secret)
-      network.name(host, 'peers', addresses)
+      network.name(host, 'peers', way === 'an alias' ? addresses.slice(0, 1) : addresses)
       const also = {
         'an invitation': isInvited ? { join: invitation } : {},
         "one host's address": { join: [`${addresses[0]}:${PORT}`] },
         'a list': { join: addresses.map((address) => `${address}:${PORT}`) },
         DNS: { join: [`peers:${PORT}`] },
+        'an alias': { join: [`peers:${PORT}`] },
         mDNS: { mdns: true },
       }[way]
       return await startMember({
@@ -81,7 +84,7 @@ describe.skipIf(whyNoNetwork() !== undefined)('electors (needs root)', { timeout
     const members = [await start(network.hosts[0]!)]
     if (way === 'an invitation') invitation = await members[0]!.invite()
     for (const host of network.hosts.slice(1)) members.push(await start(host))
-    await expectElectors(members, members, RECOVERY_MS)
+    await expectElectors(members, members, way === 'an alias' ? LATE_DNS_MS : RECOVERY_MS)
     for (const [index, host] of network.hosts.entries()) {
       const others = members.toSpliced(index, 1)
       network.plug(host, 'down')

@@ -46,6 +46,12 @@ const CAMPAIGNS: readonly Campaign[] = [
   { name: 'safety, quorum', seeds: 40, inCi: 3, options: { mode: 'safety', electorate: 'quorum' } },
   { name: 'many pauses of up to a minute', seeds: 6, inCi: 1, options: { faults: LONG_PAUSES, disturbed: 150_000 } },
   { name: 'children that start with their parent’s registry', seeds: 20, inCi: 1, options: { warm: true } },
+  {
+    name: 'an alias of one host',
+    seeds: 20,
+    inCi: 1,
+    options: { ...AT_THE_ROLL, joining: 'alias', disturbed: 100_000 },
+  },
   { name: 'rejecting firewalls and resets', seeds: 80, inCi: 2, options: { faults: FIREWALLS } },
   { name: 'mixed profiles, safety', seeds: 80, inCi: 2, options: { mode: 'safety', profile: 'wan', mixed: true } },
   { name: 'mixed profiles, liveness', seeds: 20, inCi: 0, options: { profile: 'wan', mixed: true } },

@@ -42,7 +42,7 @@ describe('npm run simulate', () => {
     ['--fault', 'earthquake', /--fault is one of weather, .*, got 'earthquake'/],
     ['--mode', 'fast', /--mode is one of liveness, safety, got 'fast'/],
     ['--electorate', 'all', /--electorate is one of elastic, quorum, got 'all'/],
-    ['--joining', 'luck', /--joining is one of machine, invitation, host, list, dns, got 'luck'/],
+    ['--joining', 'luck', /--joining is one of machine, invitation, host, list, dns, alias, got 'luck'/],
     ['--profile', 'moon', /--profile is one of loopback, lan, wan, got 'moon'/],
     ['--seeds', '0', /--seeds is a whole number from 1/],
     ['--seed', '', /--seed is a whole number from 0/],

@@ -14,7 +14,7 @@ export interface PauseScene {
   readonly play: (scene: Scene) => void
 }
 
-const HOSTS: readonly Joining[] = ['invitation', 'host', 'list', 'dns']
+const HOSTS: readonly Joining[] = ['invitation', 'host', 'list', 'dns', 'alias']
 /** The cluster DNS of Kubernetes keeps an answer for 5 s, unless it is told otherwise. */
 const PODS = { joining: 'dns', dnsCacheMs: 5_000 } as const
 const ORDERLY_MS = 2_000

@@ -9,8 +9,10 @@ import type { Rng } from './rng.ts'
  * - `host`: the option `join` of all has the address of the first machine.
  * - `list`: it has the addresses of the first few.
  * - `dns`: it has a name that lists every machine with a port. Those are pods, which can be deleted.
+ * - `alias`: it has a name that lists only the first machine. No seed chooses this way.
  */
-export const JOININGS = ['machine', 'invitation', 'host', 'list', 'dns'] as const
+export const DRAWN_JOININGS = ['machine', 'invitation', 'host', 'list', 'dns'] as const
+export const JOININGS = [...DRAWN_JOININGS, 'alias'] as const
 export type Joining = (typeof JOININGS)[number]
 
 export interface PlaceOptions {
@@ -67,8 +69,9 @@ export class Places {
     this.joining = joining
     this.#rng = rng
     this.#skew = skew
-    const hosts = { machine: 0, invitation: 0, dns: 0, host: 1, list: listed }[joining]
-    this.join = joining === 'dns' ? [MESH_NAME] : Array.from({ length: hosts }, (_, index) => addressAt(index))
+    const hosts = { machine: 0, invitation: 0, dns: 0, alias: 0, host: 1, list: listed }[joining]
+    const isName = joining === 'dns' || joining === 'alias'
+    this.join = isName ? [MESH_NAME] : Array.from({ length: hosts }, (_, index) => addressAt(index))
   }
 
   get all(): Place[] {
@@ -81,12 +84,13 @@ export class Places {
     return this.#places.getOrInsertComputed(key, () => {
       const index = this.#places.size
       const address = addressAt(index)
+      const isListed = this.joining === 'alias' ? index === 0 : this.join.includes(address)
       return {
         name: key,
         index,
         ...this.#drawSkew(),
         address,
-        isNamed: this.joining === 'dns' ? hasPort : this.join.includes(address),
+        isNamed: this.joining === 'dns' ? hasPort : isListed,
         isInvited: this.joining === 'invitation' && index > 0,
         createdAt: now,
         isDeleted: false,

@@ -4,7 +4,7 @@ import { profiles } from '../../discovery/records/profile.ts'
 import type { ProfileName } from '../../discovery/records/profile.ts'
 import { faults, ROLL_FAULTS, usualFaults } from './faults/all.ts'
 import type { FaultName } from './faults/all.ts'
-import { JOININGS } from './places.ts'
+import { DRAWN_JOININGS } from './places.ts'
 import type { Joining } from './places.ts'
 import { between, pick, seeded, shuffled, wholeBetween } from './rng.ts'
 import type { Rng } from './rng.ts'
@@ -121,7 +121,7 @@ export function makePlan(options: PlanOptions): Plan {
 }
 
 function worldOf(options: PlanOptions, rng: Rng, skewed: boolean, losesDisks: boolean): Plan['world'] {
-  const drawn = pick(rng, (options.nodes ?? 0) > SMALL_MESH ? LARGE_JOININGS : JOININGS)
+  const drawn = pick(rng, (options.nodes ?? 0) > SMALL_MESH ? LARGE_JOININGS : DRAWN_JOININGS)
   const joining = options.electorate === 'quorum' ? 'invitation' : (options.joining ?? drawn)
   // Where all machines can lose their files, only their clocks keep the tokens rising.
   const mayForget = joining === 'dns' || (joining === 'list' && losesDisks)

@@ -143,6 +143,8 @@ export function runPlan(plan: Plan, { onProgress, ...options }: RunOptions = {})
       restartElectors(simulation)
       wait(lease)
     }
+    // A root changes its record once the name can no longer be late in listing it, so peace begins only then.
+    if (world.joining === 'alias') wait(2 * DNS_CACHE_MS + 2 * simulation.profile.lostRetry)
     if (world.joining === 'dns' || hasLostMajority(simulation)) awaitFounding()
     wait(peace.healing - restartLeases * lease)
     if (contenders?.workers.length === 0) note('in peace the singleton runs', 'nobody works')

@@ -18,6 +18,8 @@ export class Scene {
     this.contenders = new Contenders(this.simulation)
     this.start(roots)
     this.until(() => this.contenders.workers.length > 0)
+    // At first a name may only be late in listing the others.
+    if (options.joining === 'alias') this.until(() => this.arbiter.core.election.roll?.isNamed === false)
     this.wait(between(this.simulation.rng, 10_000, 12_000))
     this.contenders.takeLongestPause()
   }

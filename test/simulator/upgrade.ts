@@ -1,5 +1,5 @@
 import { faults } from './faults/all.ts'
-import { JOININGS } from './places.ts'
+import { DRAWN_JOININGS } from './places.ts'
 import { rootName } from './plan.ts'
 import type { Electorate } from './plan.ts'
 import { between, pick, seeded, shuffled, wholeBetween } from './rng.ts'
@@ -48,7 +48,7 @@ export function upgrade(
 }
 
 function optionsOf(electorate: Electorate, size: number, rng: Rng): Omit<SimulationOptions, 'seed'> {
-  if (electorate === 'elastic') return { joining: pick(rng, JOININGS), listed: Math.min(3, size) }
+  if (electorate === 'elastic') return { joining: pick(rng, DRAWN_JOININGS), listed: Math.min(3, size) }
   const quorum = Array.from({ length: size < 5 ? 3 : 5 }, (_, index) => rootName(`r${index}`))
   return { quorum, profile: 'wan', mixed: true }
 }

@@ -5,7 +5,7 @@ import { hasSeat, isQuorum, isSameRoll, type Roll, type Seat } from '../state/ro
 import { send, type Step } from '../state/state.ts'
 import { sameStrings } from '../registry/version.ts'
 import { chooseSeats } from './choose-seats.ts'
-import { isNamedBySeeds } from './founding.ts'
+import { isAlias, isNamedBySeeds } from './founding.ts'
 import { sendHeartbeat } from './leadership.ts'
 import { publishRoll } from './learn-roll.ts'
 import { storedRoll } from './seat.ts'
@@ -57,7 +57,7 @@ function nextChange(step: Step, leadership: Leadership, own: string): Partial<Ro
   }
   if (!sameStrings(idsOf(seats), idsOf(roll.seats))) return { seats, before: roll.seats, isLone: undefined }
   if (!sameStrings(addressesOf(seats), addressesOf(roll.seats))) return { seats }
-  if (!roll.isNamed && isNamedBySeeds(state)) return { isNamed: true }
+  if (roll.isNamed ? isAlias(state) : isNamedBySeeds(state)) return { isNamed: !roll.isNamed }
   if (roll.isLone === true && hasOutwaitedRivals(step, leadership)) return { isLone: undefined }
   const { lease, claimLease } = profileNamed(state, roll.profile)
   const mayGrantOwn = profile.lease > lease || now >= since + lease + claimLease

@@ -94,7 +94,19 @@ export function newRoll(state: CoreState, ids: readonly string[]): Roll {
 /** Whether this root's seeds are meant to name all electors, and do name its machine. */
 export function isNamedBySeeds(state: CoreState): boolean {
   const { quorum, election, seat } = state
-  return quorum === undefined && election.seeds?.nameAll === true && namedMachines(state).includes(seat?.id ?? '')
+  const isNamed = election.seeds?.nameAll === true && namedMachines(state).includes(seat?.id ?? '')
+  return quorum === undefined && isNamed && !isAlias(state)
+}
+
+/** Whether the seeds are only a way in, like one host's address, because they leave out a machine with a port. */
+export function isAlias(state: CoreState): boolean {
+  const { seeds, roll, machines } = state.election
+  const named = namedMachines(state)
+  // A host that restarts must not lose its seat, so only a named roll waits for late DNS.
+  const listed = roll?.isNamed === false ? ['own'] : ['own', 'late']
+  const isLeftOut = (id: string): boolean =>
+    !named.includes(id) && isReachable(state, id) && !rootsOf(state, id).some(({ seat }) => listed.includes(seat!.join))
+  return seeds?.mayBeAlias === true && machines.keys().some(isLeftOut)
 }
 
 /** Each seed, with the seat that answers there. The names of declared electors take the place of addresses. */

@@ -55,6 +55,8 @@ export interface Seeds {
   readonly nameAll: boolean
   /** Whether a name may only be late in listing this root. */
   readonly mayBeLate: boolean
+  /** Whether a name may be only an alias of one or two hosts. */
+  readonly mayBeAlias?: boolean | undefined
   /** When the oldest of these answers was asked for, on the core's clock. Absent if nothing was looked up. */
   readonly askedAt?: number | undefined
 }

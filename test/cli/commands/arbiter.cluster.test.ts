@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { DoctorReport } from '../../../cli/commands/doctor.ts'
-import { joinMesh, singleton } from '../../../index.ts'
+import { joinMesh, openNursery, singleton } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { Machine } from '../../support/machine.ts'
 import { pollSlowly } from '../../support/poll-slowly.ts'
@@ -35,6 +35,11 @@ test('the commands name a lost elector, and a confirmed reset ends the wait for 
   const { findings } = JSON.parse((await command('doctor', '--json')).stdout) as DoctorReport
   expect(findings.find(({ check }) => check === 'arbiter')).toMatchObject({ severity: 'problem', remedy: waits })
   expect((await command('why', 'clerk')).stdout).toEqual(waits)
+  await openNursery(async (nursery) => {
+    await nursery.startActor('apprentice')
+    expect((await command('why', 'apprentice')).stdout).toEqual(waits)
+    nursery.cancel()
+  })
 
   const unconfirmed = await command('arbiter', '--reset')
   expect(unconfirmed).toMatchObject({ code: 2, stderr: expect.stringMatching(/'lost'.*clerk.*--yes/s) as string })

@@ -1,5 +1,5 @@
 import { hostname } from 'node:os'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { seedsAtStart, seedsNow } from '../../../discovery/seeds/describe-seeds.ts'
 import type { ActorRecord } from '../../../discovery/records/record.ts'
 import { CoreHarness, record, recordFact } from '../support/core-harness.ts'
@@ -121,4 +121,16 @@ describe('join names all electors', () => {
 test('only a name may be late in listing a root, and only in that root’s first minute', () => {
   const mayBeLate = (place: string, ageMs: number): boolean => seedsOf(place, {}, {}, ageMs).mayBeLate
   expect([mayBeLate(NAME, 59_999), mayBeLate(NAME, 60_000), mayBeLate(OF_B, 0)]).toEqual([true, false, false])
+})
+
+test('a name of one or two machines may be an alias of those hosts, but not in Kubernetes', () => {
+  onTestFinished(() => void vi.unstubAllEnvs())
+  vi.stubEnv('KUBERNETES_SERVICE_HOST', undefined)
+  const mayBeAlias = (answers: Answers, place = NAME) => seedsOf(place, answers).mayBeAlias
+  expect(mayBeAlias({ [OF_B]: 'b' })).toBe(true)
+  expect(mayBeAlias({ [OF_B]: 'b', [OF_C]: undefined })).toBe(true)
+  expect(mayBeAlias({ [MINE]: 'me', [OF_B]: 'b', [OF_C]: undefined })).toBe(false)
+  expect(mayBeAlias({ [OF_B]: 'b' }, OF_B)).toBe(false)
+  vi.stubEnv('KUBERNETES_SERVICE_HOST', '192.0.2.50')
+  expect(mayBeAlias({ [OF_B]: 'b' })).toBe(false)
 })
