@@ -1,6 +1,5 @@
 // Tells the election what the option `join` leads to. See `core/election/founding.ts`.
 import { hostname } from 'node:os'
-import { readEnv } from '../../node/input/environment.ts'
 import { withoutPeer } from '../../node/network/connections/multiaddrs.ts'
 import { DNS_CACHE_MS } from '../core/election/closed-seats.ts'
 import type { Seeds } from '../core/state/seat-state.ts'
@@ -29,24 +28,25 @@ export function seedsAtStart({ hints, places }: JoinSeeds): Seeds {
  *
  * @param foundAt what a place has resolved to, and who has answered at each address
  * @param ageMs how long this root has been running
+ * @param isPod whether it runs in Kubernetes
  */
 export function seedsNow(
   state: CoreState,
   join: JoinSeeds,
   foundAt: (place: string) => Found | undefined,
   ageMs: number,
+  isPod = false,
 ): Seeds {
   const start = seedsAtStart(join)
   const resolved = join.places.map((place) => ownersAt(state, place, withoutDoubles(place, foundAt(place) ?? [])))
   const hasSeveral = (found: Found): boolean => new Set(found.flatMap(({ peerId }) => peerId ?? [])).size > 1
   const addresses = [...start.addresses.slice(0, join.hints.length), ...resolved.flat()]
   const machines = new Set(addresses.map(({ address, peerId }) => peerId ?? address))
-  // Kubernetes replaces a lost pod without its files, so there the only pod of a name is no fixed machine.
-  const isPod = readEnv('KUBERNETES_SERVICE_HOST') !== undefined
   return {
     addresses,
     nameAll: start.nameAll || resolved.some(hasSeveral),
     mayBeLate: start.mayBeLate && ageMs < 2 * DNS_CACHE_MS,
+    // Kubernetes replaces a lost pod without its files, so there the only pod of a name is no fixed machine.
     mayBeAlias: join.places.some(isName) && machines.size < 3 && !isPod,
   }
 }

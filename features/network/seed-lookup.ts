@@ -5,6 +5,7 @@ import type { Discovery } from '../../discovery/shell/discovery.ts'
 import { expectSeeds } from '../../discovery/seeds/expect-seeds.ts'
 import { SeedWatch } from '../../discovery/seeds/seed-watch.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { readEnv } from '../../node/input/environment.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 import { addRefusal } from '../../nursery/runtime/readiness.ts'
 
@@ -55,8 +56,9 @@ export function seedLookup(join: JoinSeeds): FeatureHooks {
 function seedTeller(discovery: Discovery, join: JoinSeeds, watches: ReadonlyMap<string, SeedWatch>): () => void {
   const { state } = discovery
   const startedAt = discovery.now()
+  const isPod = readEnv('KUBERNETES_SERVICE_HOST') !== undefined
   return () => {
-    const found = seedsNow(state, join, (place) => watches.get(place)?.found, discovery.now() - startedAt)
+    const found = seedsNow(state, join, (place) => watches.get(place)?.found, discovery.now() - startedAt, isPod)
     const seeds = { ...found, askedAt: Math.min(...watches.values().map(({ askedAt }) => askedAt)) }
     if (!isDeepStrictEqual(seeds, state.election.seeds)) discovery.feed({ type: 'seeds', seeds })
   }

@@ -5,6 +5,8 @@ import { BUNDLE_VARIABLE, findBootFile } from '../../nursery/process/child-entry
 import { IMITATES_MACOS, macosVariables } from './macos.ts'
 
 export async function setup(): Promise<() => void> {
+  // The tests' hosts are no pods, even where the tests run in one.
+  delete process.env['KUBERNETES_SERVICE_HOST']
   await shareBundle()
   if (IMITATES_MACOS) Object.assign(process.env, macosVariables())
   return useTemporaryHome()

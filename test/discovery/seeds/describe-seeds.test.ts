@@ -1,5 +1,5 @@
 import { hostname } from 'node:os'
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { seedsAtStart, seedsNow } from '../../../discovery/seeds/describe-seeds.ts'
 import type { ActorRecord } from '../../../discovery/records/record.ts'
 import { CoreHarness, record, recordFact } from '../support/core-harness.ts'
@@ -17,12 +17,18 @@ const LOOPBACK = '/ip4/127.0.0.1/tcp/4001'
 type Answers = Record<string, string | undefined>
 
 /** The seeds of the root `me`, whose `join` is one place. It knows the roots `b` and `c`. */
-function seedsOf(place: string, answers?: Answers, records: Record<string, Partial<ActorRecord>> = {}, ageMs = 0) {
+function seedsOf(
+  place: string,
+  answers?: Answers,
+  records: Record<string, Partial<ActorRecord>> = {},
+  ageMs = 0,
+  isPod = false,
+) {
   const core = new CoreHarness(record('me', { addrs: [MINE], ...records['me'] }))
   core.start()
   core.learn([recordFact('b', { addrs: [`${OF_B}/p2p/b`], ...records['b'] }), recordFact('c', { addrs: [OF_C] })])
   const found = answers && Object.entries(answers).map(([address, peerId]) => ({ address, peerId }))
-  return seedsNow(core.state, { hints: [], places: [place] }, () => found, ageMs)
+  return seedsNow(core.state, { hints: [], places: [place] }, () => found, ageMs, isPod)
 }
 
 /** The addresses that a founding needs, each with the root that counts for it. */
@@ -124,13 +130,10 @@ test('only a name may be late in listing a root, and only in that root’s first
 })
 
 test('a name of one or two machines may be an alias of those hosts, but not in Kubernetes', () => {
-  onTestFinished(() => void vi.unstubAllEnvs())
-  vi.stubEnv('KUBERNETES_SERVICE_HOST', undefined)
   const mayBeAlias = (answers: Answers, place = NAME) => seedsOf(place, answers).mayBeAlias
   expect(mayBeAlias({ [OF_B]: 'b' })).toBe(true)
   expect(mayBeAlias({ [OF_B]: 'b', [OF_C]: undefined })).toBe(true)
   expect(mayBeAlias({ [MINE]: 'me', [OF_B]: 'b', [OF_C]: undefined })).toBe(false)
   expect(mayBeAlias({ [OF_B]: 'b' }, OF_B)).toBe(false)
-  vi.stubEnv('KUBERNETES_SERVICE_HOST', '192.0.2.50')
-  expect(mayBeAlias({ [OF_B]: 'b' })).toBe(false)
+  expect(seedsOf(NAME, { [OF_B]: 'b' }, {}, 0, true).mayBeAlias).toBe(false)
 })
