@@ -5,15 +5,12 @@ import { Cancelled, describeDeath, InvalidArgument } from '../node/errors/errors
 import { type Checked, readOptions } from '../node/input/read-options.ts'
 import { checkBody, MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
 import type { Target } from '../rpc/caller/target.ts'
-import { leaveArguments } from '../rpc/streams/argument-pumps.ts'
+import { takeArguments } from '../rpc/caller/take-arguments.ts'
 import { type AnyFunction, exposedFunction } from '../rpc/functions/exposed.ts'
 import type { RunResult } from '../rpc/caller/call-types.ts'
 import type { Portal } from '../rpc/caller/portal.ts'
 import { UNSENDABLE } from '../rpc/codec/unsupported-values.ts'
 import { RemoteStream } from '../rpc/caller/remote-stream.ts'
-import { isPortal } from '../rpc/access/loans.ts'
-import { isStream } from '../rpc/streams/stream-sources.ts'
-import { transferable } from '../rpc/codec/transferable.ts'
 import type { ActorExit, ActorProcess } from './process/actor-process.ts'
 import type { ActorSpec } from './process/actor-spec.ts'
 import { type ActorRuntime, currentRuntime, type LiveNursery } from './runtime/actor-runtime.ts'
@@ -336,11 +333,18 @@ class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
     fn: F,
     ...args: Parameters<F>
   ): Promise<Portal<RunResult<F>>> {
+    return await takeArguments(args, (values) => this.#startOneShot(nameOrOptions, fn, values as Parameters<F>))
+  }
+
+  async #startOneShot<F extends AnyFunction>(
+    nameOrOptions: string | OneShotOptions,
+    fn: F,
+    args: Parameters<F>,
+  ): Promise<Portal<RunResult<F>>> {
     const { id, module } = exposedFunction(fn)
     if (module === undefined)
       throw new InvalidArgument(`runInActor needs the code of ${id}, which named() lacks: import the function itself`)
     const { name, ...options } = oneShotOptions(nameOrOptions)
-    for (const [i, arg] of args.entries()) if (!isStream(arg) && !isPortal(arg)) transferable(arg, `args[${i}]`)
     if (options.on !== undefined) await loadPlacement(this.#runtime)
     if (this.scope.cancelled) await this.scope.checkpoint()
     this.#group.assertOpen()
@@ -350,9 +354,8 @@ class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
     // With a grace period of 0 a cancel kills the actor, but a normal end still needs time to clean up.
     const ownEndMs = spec.graceMs === 0 ? defaultGrace(depth, graceMs) : spec.graceMs
     const onStarted = this.#mainTasks.expect()
-    const { process, target } = await this.#boot(spec, recorder, ownEndMs).catch(async (error: unknown) => {
+    const { process, target } = await this.#boot(spec, recorder, ownEndMs).catch((error: unknown) => {
       onStarted()
-      await leaveArguments(args)
       throw error
     })
     const result = this.scope.run(() => this.#runtime.rpc.portal(target).run(fn, ...args))

@@ -87,10 +87,6 @@ export class Connection implements CallOpener {
     return !this.#life.cancelled
   }
 
-  get hasLane(): boolean {
-    return this.#lane.live
-  }
-
   /** The gateway then cancels this connection's calls. */
   close(why: string): void {
     if (!this.isOpen) return

@@ -7,6 +7,7 @@ import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../rpc/caller/call-options.ts'
 import { CallScope } from '../rpc/caller/call-scope.ts'
 import { atCallSite } from '../rpc/codec/call-site.ts'
+import { closeStreams } from '../rpc/caller/take-arguments.ts'
 import { copyValue } from '../rpc/codec/codec.ts'
 import { IN_ORDER, routed } from '../rpc/guest/guest-protocol.ts'
 import type { Subscription } from '../rpc/streams/fan-out.ts'
@@ -53,6 +54,8 @@ export class PageEntity<State> implements WebEntity<State> {
   run(name: never, ...args: never): Promise<never>
   run<Result>(fn: Named<unknown> | string, ...args: unknown[]): Promise<Awaited<Result>>
   async run(fn: Named<unknown> | string, ...given: unknown[]): Promise<unknown> {
+    // A stream is refused below.
+    closeStreams(given)
     const { calls, commits } = this.#parts
     const functionId = this.#idOf(fn)
     const args = copyValue(given, 'args')

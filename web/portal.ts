@@ -16,12 +16,11 @@ import { openRemoteContext, type RemoteContext } from '../rpc/caller/remote-cont
 import { RemoteStream } from '../rpc/caller/remote-stream.ts'
 import { retrying } from '../rpc/caller/retry.ts'
 import { atCallSite } from '../rpc/codec/call-site.ts'
-import { copyArguments } from '../rpc/caller/request.ts'
+import { closeOnThrow, takeArguments } from '../rpc/caller/take-arguments.ts'
 import { UNSENDABLE } from '../rpc/codec/unsupported-values.ts'
 import { isBuiltin } from '../rpc/functions/define-builtin.ts'
 import { type AnyFunction, checkFunctionId } from '../rpc/functions/exposed.ts'
 import { GATEWAY_FUNCTIONS, routed } from '../rpc/guest/guest-protocol.ts'
-import { leaveArguments } from '../rpc/streams/argument-pumps.ts'
 import { isStream } from '../rpc/streams/stream-sources.ts'
 import type { FunctionDescription } from '../rpc/wire/protocol.ts'
 import type { Connection } from './connection.ts'
@@ -29,7 +28,7 @@ import type { Session } from './session.ts'
 import type { Named, WebPortal } from './types.ts'
 
 type Actor = ActorRef | { readonly name: string }
-type Start<T> = (connection: Connection, routedId: string, args: readonly unknown[]) => Promise<T>
+type Start<T> = (connection: Connection, routedId: string) => Promise<T>
 
 export class PagePortal implements WebPortal {
   readonly name: string
@@ -52,17 +51,20 @@ export class PagePortal implements WebPortal {
   }
 
   run<F extends AnyFunction>(fn: Named<F>, ...args: Parameters<F>): RunResult<F> {
-    const id = idOf(fn)
+    const id = closeOnThrow(args, () => idOf(fn))
     return (fn.kind === 'stream' ? this.stream(id, ...args) : this.call(id, ...args)) as RunResult<F>
   }
 
   async call(functionId: string, ...args: unknown[]): Promise<unknown> {
+    return await takeArguments(args, (values) => this.#call(functionId, values))
+  }
+
+  async #call(functionId: string, args: readonly unknown[]): Promise<unknown> {
     if (args.some(isStream)) assertNoRetry(this.#options, 'a call whose arguments stream')
     const retries = this.#options.retry !== undefined
-    const values = retries ? snapshot(args) : args
     const { scope, end } = this.#begin(functionId)
     const attempt = (): Promise<unknown> =>
-      this.#start(functionId, values, scope, (connection, id, sent) => connection.call(id, sent, scope))
+      this.#start(functionId, scope, (connection, id) => connection.call(id, args, scope))
     try {
       return await (retries ? retrying(scope, attempt, () => true) : attempt())
     } catch (error) {
@@ -73,11 +75,11 @@ export class PagePortal implements WebPortal {
   }
 
   stream(functionId: string, ...args: unknown[]): RemoteStream<unknown> {
-    assertNoRetry(this.#options, 'a stream')
+    closeOnThrow(args, () => assertNoRetry(this.#options, 'a stream'))
     const { gateway } = this.#session
-    const { scope, end } = this.#begin(functionId)
-    const opened = this.#start(functionId, args, scope, (connection, id, sent) =>
-      openCall(connection, gateway, id, sent, 'stream', scope),
+    const { scope, end } = closeOnThrow(args, () => this.#begin(functionId))
+    const opened = takeArguments(args, (values) =>
+      this.#start(functionId, scope, (connection, id) => openCall(connection, gateway, id, values, 'stream', scope)),
     )
     return new RemoteStream(opened, functionId, gateway, scope, end)
   }
@@ -86,11 +88,13 @@ export class PagePortal implements WebPortal {
     fn: Named<ContextFunction<Send, Receive, Started, Args, R>>,
     ...args: Args
   ): Promise<RemoteContext<Receive, Send, Started, R>> {
-    assertNoRetry(this.#options, 'a context')
-    const { scope, end } = this.#begin(idOf(fn))
+    closeOnThrow(args, () => assertNoRetry(this.#options, 'a context'))
+    const { scope, end } = closeOnThrow(args, () => this.#begin(idOf(fn)))
     try {
-      const { context, ended } = await this.#start(fn.id, args, scope, (connection, id, sent) =>
-        openRemoteContext(connection, this.#session.gateway, id, sent, scope),
+      const { context, ended } = await takeArguments(args, (values) =>
+        this.#start(fn.id, scope, (connection, id) =>
+          openRemoteContext(connection, this.#session.gateway, id, values, scope),
+        ),
       )
       void ended.then(end)
       return context as RemoteContext<Receive, Send, Started, R>
@@ -125,18 +129,9 @@ export class PagePortal implements WebPortal {
     return { scope, end: this.#calls.track(scope) }
   }
 
-  async #start<T>(functionId: string, args: readonly unknown[], scope: CallScope, start: Start<T>): Promise<T> {
+  async #start<T>(functionId: string, scope: CallScope, start: Start<T>): Promise<T> {
     const id = this.#actor === undefined ? functionId : routed(functionId, this.#actor)
-    const sent = this.#session.sendsAtOnce ? args : snapshot(args)
-    let hasStarted = false
-    try {
-      return await this.#session.whenConnected(scope, (connection) => {
-        hasStarted = true
-        return start(connection, id, sent)
-      })
-    } finally {
-      if (!hasStarted) await leaveArguments(args)
-    }
+    return await this.#session.whenConnected(scope, (connection) => start(connection, id))
   }
 }
 
@@ -145,10 +140,4 @@ export function idOf(fn: Named<unknown>): string {
   throw new InvalidArgument(
     `a page calls the result of named('namespace#name') from greenroom/web, got ${showGiven(fn)}`,
   )
-}
-
-/** Copies arguments that are sent later, because the caller may change them meanwhile. */
-function snapshot(args: readonly unknown[]): unknown[] {
-  const values = args.map((arg) => (isStream(arg) ? null : arg))
-  return copyArguments(values).map((copy, index) => (isStream(args[index]) ? args[index] : copy))
 }

@@ -67,11 +67,6 @@ export class Session {
     return this.#status
   }
 
-  /** False if a call must wait for a connection or its lane. */
-  get sendsAtOnce(): boolean {
-    return this.#status === 'connected' && this.#connection.hasLane
-  }
-
   onStatus(listener: WebStatusListener): () => void {
     const own: WebStatusListener = (status, error) => listener(status, error)
     this.#listeners.add(own)

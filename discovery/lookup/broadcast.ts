@@ -19,6 +19,7 @@ import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.t
 import { DEADLINE_SKEW_MS } from '../../rpc/caller/pending-call.ts'
 import { isNotGranted } from '../../rpc/access/decide.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
+import { takeArguments } from '../../rpc/caller/take-arguments.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import { targetOf } from '../records/actor-info.ts'
 import { currentDiscovery, type Discovery, type Directory } from '../shell/discovery.ts'
@@ -97,6 +98,11 @@ export async function broadcast<F extends AnyFunction>(
   fn: F & ReturnsValue<F>,
   ...args: Parameters<F>
 ): Promise<BroadcastOutcome<Awaited<ReturnType<F>>>[]> {
+  const outcomes = await takeArguments(args, async (values) => await callEach(to, fn, values))
+  return outcomes as BroadcastOutcome<Awaited<ReturnType<F>>>[]
+}
+
+async function callEach(to: string | BroadcastTo, fn: AnyFunction, args: readonly unknown[]): Promise<unknown[]> {
   const { id: functionId, kind } = exposedFunction(fn)
   if (kind === 'stream')
     throw new InvalidArgument(`${functionId} is a stream: a broadcast calls functions that return one value`)
@@ -120,10 +126,7 @@ export async function broadcast<F extends AnyFunction>(
   await trackCall(currentScope(), `broadcasting ${functionId}`, calls)
   // The caller's own cancellation is thrown, not reported as outcomes.
   currentScope().throwIfCancelled()
-  return records.map(
-    ({ name, peerId }) =>
-      ({ actor: { name, id: peerId }, ...outcomes.get(peerId) }) as BroadcastOutcome<Awaited<ReturnType<F>>>,
-  )
+  return records.map(({ name, peerId }) => ({ actor: { name, id: peerId }, ...outcomes.get(peerId) }))
 }
 
 function broadcastSpan(by: Tracing, functionId: string, { self }: Discovery, actors: number): TraceSpan {

@@ -2,8 +2,9 @@ import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { graceType, type Layered, layerOptions } from '../../rpc/caller/call-options.ts'
-import { copyArguments } from '../../rpc/caller/request.ts'
-import { isPlain } from '../../rpc/codec/transferable.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { isStream } from '../../rpc/streams/stream-sources.ts'
+import { takeArguments } from '../../rpc/caller/take-arguments.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { idType } from '../kind/address.ts'
 import type { Entity, EntityCallOptions, EntityFunction } from '../kind/entity-types.ts'
@@ -60,12 +61,12 @@ export class Handle<State> implements Entity<State> {
   }
 
   call(name: string, args: readonly unknown[]): Promise<unknown> {
-    return trackCall(currentScope(), `calling ${this.kind}#${name}`, this.#call(name, args))
+    const outcome = takeArguments(args, (values) => this.#call(name, values))
+    return trackCall(currentScope(), `calling ${this.kind}#${name}`, outcome)
   }
 
-  async #call(name: string, args: readonly unknown[]): Promise<unknown> {
-    // A repeat must send the values that the call was given.
-    const values = args.every(isPlain) ? args : copyArguments(args)
+  async #call(name: string, values: readonly unknown[]): Promise<unknown> {
+    if (values.some(isStream)) throw new InvalidArgument('a function of an entity takes no streams: pass a value')
     const client = entityClients.of(currentRuntime()) ?? (await loadClient())
     return await client.run({ kind: this.kind, key: this.key, path: this.#path }, name, values, this.#options)
   }

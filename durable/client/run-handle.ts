@@ -4,6 +4,7 @@ import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Drain } from '../../nursery/runtime/drain.ts'
 import { LazyState } from '../../nursery/runtime/runtime-state.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { takeArguments } from '../../rpc/caller/take-arguments.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { type Kind, KIND } from '../kind/kind.ts'
 import { throughOutages } from '../kind/outages.ts'
@@ -63,7 +64,8 @@ export class RunHandle implements WorkflowRun {
 
   async start(...args: unknown[]): Promise<boolean> {
     const mode = this[START_MODE]
-    if (this[HAS_TRANSACTION]) return await this.#request({ type: 'start', args, mode })
+    if (this[HAS_TRANSACTION])
+      return await takeArguments(args, (values) => this.#request({ type: 'start', args: values, mode }))
     if (mode === undefined) return (await this.#row.call('start', args)) as boolean
     return (await this.#row.call('startWith', [mode, ...args])) as boolean
   }
@@ -73,7 +75,8 @@ export class RunHandle implements WorkflowRun {
   }
 
   async signal(name: string, value?: unknown): Promise<boolean> {
-    if (this[HAS_TRANSACTION]) return await this.#request({ type: 'signal', name, value })
+    if (this[HAS_TRANSACTION])
+      return await takeArguments([name, value], ([, copy]) => this.#request({ type: 'signal', name, value: copy }))
     return (await this.#row.call('signal', [name, value])) as boolean
   }
 

@@ -3,6 +3,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { destroyable } from '../../rpc/streams/stream-sources.ts'
 
 /** Anything that `for await` can read. */
 export type Source<T> = Iterable<T | PromiseLike<T>> | AsyncIterable<T>
@@ -27,11 +28,12 @@ export function openSource<T>(source: Source<T>): SourceReader<T> {
     return { next: async () => (await reader.read()) as IteratorResult<T>, close: async () => await reader.cancel() }
   }
   if (Symbol.asyncIterator in Object(source)) {
-    const items = (source as AsyncIterable<T>)[Symbol.asyncIterator]()
+    const stream = source instanceof Readable ? destroyable(source) : (source as AsyncIterable<T>)
+    const items = stream[Symbol.asyncIterator]() as AsyncIterator<T>
     return {
       next: () => Promise.resolve(items.next()),
       close: async () => {
-        if (source instanceof Readable) source.destroy()
+        if (stream instanceof Readable) stream.destroy()
         await items.return?.()
       },
     }

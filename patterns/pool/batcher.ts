@@ -64,7 +64,7 @@ export function tryEncode(args: readonly unknown[]): Uint8Array | undefined {
   try {
     return encode(transferableArguments(args))
   } catch {
-    // The task goes alone, and its call reports the bad argument.
+    // The task goes alone, and its call lends the portal.
     return undefined
   }
 }

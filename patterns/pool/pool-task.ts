@@ -21,7 +21,8 @@ export interface TaskHolder {
 /** One task, from its submission to its outcome. */
 export class PoolTask extends CancelListener {
   readonly functionId: string
-  readonly args: readonly unknown[]
+  /** The pool's own copy, from the submission on. */
+  args: readonly unknown[]
   readonly options: Layered<PoolTaskOptions>
   /** Set for an `async function*`. It receives the stream of each attempt, and the task ends when the producer does. */
   readonly onStream: StreamAttempt<unknown> | undefined

@@ -139,8 +139,8 @@ export interface Pool {
     readonly hostingRoot?: ActorRef | undefined
   })[]
   /**
-   * Runs a function on the next free worker, as `portal.run` does on one actor. The arguments are copied when the task
-   * is sent, so do not change them before it ends. A stream occupies its worker until it ends.
+   * Runs a function on the next free worker, as `portal.run` does on one actor. The arguments are copied at once. Tasks
+   * that are given the same large object share one copy while it is unchanged. A stream occupies its worker until it ends.
    *
    * A task with a stream as an argument is sent only once. If a worker lacks the function or the grant for it, or
    * refuses the task for another reason, the task goes to another worker. If no worker takes it, the task fails with

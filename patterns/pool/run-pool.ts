@@ -8,6 +8,7 @@ import { loadPlacement } from '../../nursery/spawn/spawn.ts'
 import { type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { DeferredStream } from '../../rpc/caller/deferred-stream.ts'
 import { withIterationError } from '../../rpc/caller/portal.ts'
+import { closeOnThrow } from '../../rpc/caller/take-arguments.ts'
 import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import { poolMap } from './pool-map.ts'
@@ -75,7 +76,7 @@ function poolView(scheduler: Scheduler, options: Layered<PoolTaskOptions>): Pool
       return scheduler.workers.ready.map(({ portal: { name, id }, host }) => ({ name, id, hostingRoot: host }))
     },
     run<F extends AnyFunction>(fn: F, ...args: Parameters<F>) {
-      const exposed = exposedFunction(fn)
+      const exposed = closeOnThrow(args, () => exposedFunction(fn))
       const result =
         exposed.kind === 'stream'
           ? submitStream(scheduler, exposed.id, args, options)

@@ -16,9 +16,9 @@ import { interceptedAround } from '../../rpc/caller/intercept-sent.ts'
 import { raiseAtCallSite } from '../../rpc/caller/pending-call.ts'
 import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { MAX_CALL_ATTEMPTS } from '../../rpc/caller/retry.ts'
+import { takeArguments } from '../../rpc/caller/take-arguments.ts'
 import { isPerCallError } from '../../rpc/codec/call-site.ts'
 import { mayIntercept } from '../../rpc/functions/intercept.ts'
-import { leaveArguments } from '../../rpc/streams/argument-pumps.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import type { PoolStats } from '../../telemetry/pattern-stats.ts'
 import { Batcher } from './batcher.ts'
@@ -111,14 +111,17 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
    * @param continuesMap `maxQueue` refuses only the first task of a map
    */
   submit(task: PoolTask, continuesMap = false): Promise<unknown> {
+    return takeArguments(task.args, (values) => {
+      task.args = values
+      return this.#enqueue(task, continuesMap)
+    })
+  }
+
+  #enqueue(task: PoolTask, continuesMap: boolean): Promise<unknown> {
     const scope = this.#scope.cancelled && this.#drained === undefined ? this.#scope : currentScope()
     if (scope.cancelled) return scope.checkpoint()
-    try {
-      this.#admit(task)
-      if (!continuesMap) this.#assertRoom()
-    } catch (error) {
-      return Promise.reject(error)
-    }
+    this.#admit(task)
+    if (!continuesMap) this.#assertRoom()
     this.unfinished++
     if (task.priority !== 0) this.#usesPriorities = true
     task.holder = this
@@ -245,10 +248,6 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
 
   #drop(task: PoolTask, error: unknown): void {
     task.queue!.remove(task)
-    if (task.hasStreams)
-      currentScope()
-        .runIn(task.context, () => leaveArguments(task.args))
-        .catch(() => {})
     this.fail(task, error)
   }
 

@@ -13,11 +13,10 @@ import { DeferredStream } from '../../rpc/caller/deferred-stream.ts'
 import { CALL_BY_ID, type Portal, WITH_OPTIONS, withIterationError } from '../../rpc/caller/portal.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import type { RemoteStream } from '../../rpc/caller/remote-stream.ts'
-import { copyArguments } from '../../rpc/caller/request.ts'
+import { closeOnThrow, takeArguments } from '../../rpc/caller/take-arguments.ts'
 import { atCallSite } from '../../rpc/codec/call-site.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { type AnyFunction, checkFunctionId, exposedFunction } from '../../rpc/functions/exposed.ts'
-import { leaveArguments } from '../../rpc/streams/argument-pumps.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import type { RoutedCall } from './router.ts'
 import type { Routers } from './routers.ts'
@@ -79,11 +78,10 @@ export class Service {
 
   /**
    * Calls an exposed function in one replica, as `portal.run` does. A call that a replica refuses before it starts goes
-   * to another, so do not change the arguments until it has ended.
+   * to another.
    *
    * A call counts as not started if, for example, its replica is unreachable, is stopping, has had an uncaught error,
-   * or does not serve the function. The caller then sends the arguments again, so do not change them until the call
-   * ends.
+   * or does not serve the function.
    *
    * An argument that is a stream can be sent only once. So before it sends such a call, the caller checks that the
    * replica serves the function.
@@ -93,27 +91,28 @@ export class Service {
    * @throws ActorDied if the replica was lost during the call, which may have run
    */
   run<F extends AnyFunction>(fn: F, ...args: Parameters<F>): ServiceResult<F> {
-    const exposed = exposedFunction(fn)
+    const exposed = closeOnThrow(args, () => exposedFunction(fn))
     const { id, kind } = exposed
     if (kind === 'stream') return this.stream(id, ...args) as ServiceResult<F>
-    const outcome = this.#callNow(id, args) ?? this.#callInSteps(id, args)
+    const outcome = takeArguments(args, (values) => this.#callNow(id, values) ?? this.#callInSteps(id, values))
     return withIterationError(exposed, trackCall(currentScope(), this.#calling(id), outcome)) as ServiceResult<F>
   }
 
   /** Calls a function by `namespace#name`, untyped: for callers that do not have the module. */
   call(functionId: string, ...args: unknown[]): Promise<unknown> {
     try {
-      checkFunctionId(functionId)
+      closeOnThrow(args, () => checkFunctionId(functionId))
     } catch (error) {
       return Promise.reject(error)
     }
-    return trackCall(currentScope(), this.#calling(functionId), this.#callInSteps(functionId, args))
+    const outcome = takeArguments(args, (values) => this.#callInSteps(functionId, values))
+    return trackCall(currentScope(), this.#calling(functionId), outcome)
   }
 
   /** Like {@link call}, for an `async function*`. */
   stream(functionId: string, ...args: unknown[]): ServiceStream<unknown> {
-    checkFunctionId(functionId)
-    assertNoRetry(this.#options, 'a stream', 'service')
+    closeOnThrow(args, () => checkFunctionId(functionId))
+    closeOnThrow(args, () => assertNoRetry(this.#options, 'a stream', 'service'))
     const scope = this.#open(functionId)
     const stream = new DeferredStream(`the stream of ${functionId} in the group '${this.group}'`, (attempt) => {
       let left: Cancelled | undefined
@@ -122,8 +121,9 @@ export class Service {
           // A stream that its consumer leaves counts as served.
           if (error !== left) throw error
         })
+      const call = { functionId, scope, isStream: true, failures: new Map() }
       return {
-        outcome: this.#route({ functionId, scope, isStream: true, failures: new Map() }, args, open),
+        outcome: takeArguments(args, (values) => this.#route(call, values, open)).finally(() => scope.close()),
         cancel: (reason) => {
           left = reason
           scope.cancel(reason)
@@ -133,8 +133,8 @@ export class Service {
     return dependOn(stream, args.filter(isStream))
   }
 
-  /** The hot path: no scope, no copy and no `await`. Returns undefined if the call needs one of them. */
-  #callNow(functionId: string, args: unknown[]): Promise<unknown> | undefined {
+  /** The hot path: no scope and no `await`. Returns undefined if the call needs one of them. */
+  #callNow(functionId: string, args: readonly unknown[]): Promise<unknown> | undefined {
     const options = this.#options
     const { retry, timeoutMs } = options
     if (retry !== undefined || args.some(isStream)) return undefined
@@ -157,7 +157,7 @@ export class Service {
 
   async #callInSteps(
     functionId: string,
-    args: unknown[],
+    args: readonly unknown[],
     failures: RoutedCall['failures'] = new Map(),
   ): Promise<unknown> {
     if (args.some(isStream)) assertNoRetry(this.#options, 'a call whose arguments stream', 'service')
@@ -167,24 +167,17 @@ export class Service {
 
   async #route(
     call: Pick<RoutedCall, 'functionId' | 'scope' | 'isStream' | 'failures'>,
-    args: unknown[],
+    args: readonly unknown[],
     invoke: Invoke,
   ): Promise<unknown> {
     const { scope } = call
     const isRepeatable = !args.some(isStream)
-    let wasSent = false
     try {
       const runtime = currentRuntime()
-      // The call may wait, and must send the values that it was given.
-      const values = isRepeatable ? copyArguments(args) : args
-      const attempt = (portal: Portal): Promise<unknown> => {
-        wasSent = true
-        return scope.run(invoke, portal, values)
-      }
+      const attempt = (portal: Portal): Promise<unknown> => scope.run(invoke, portal, args)
       const routers = routersOfActors.of(runtime) ?? (await routersOfActors.load(runtime))
       return await routers.of(this.group).send({ ...call, options: this.#options, isRepeatable, attempt })
     } catch (error) {
-      if (!isRepeatable && !wasSent) await leaveArguments(args)
       throw atCallSite(scope.explain(error))
     } finally {
       scope.close()
@@ -202,4 +195,4 @@ export class Service {
   }
 }
 
-type Invoke = (portal: Portal, args: unknown[]) => Promise<unknown>
+type Invoke = (portal: Portal, args: readonly unknown[]) => Promise<unknown>

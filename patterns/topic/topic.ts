@@ -2,6 +2,7 @@ import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { copyValue } from '../../rpc/codec/codec.ts'
 import type { Subscription } from '../../rpc/streams/fan-out.ts'
+import { closeStreams } from '../../rpc/caller/take-arguments.ts'
 import { loadOwnEndpoint } from './load-endpoint.ts'
 import type { TopicSubscribeOptions } from './subscription.ts'
 import { readTopicName } from './topic-name.ts'
@@ -97,6 +98,8 @@ export function topic<T = unknown>(name: string): Topic<T> {
 }
 
 async function publish(name: string, message: unknown): Promise<void> {
+  // A stream is refused below.
+  closeStreams([message])
   const scope = currentScope()
   if (scope.cancelled) await scope.checkpoint()
   const { endpoint, ready } = loadOwnEndpoint(currentRuntime())

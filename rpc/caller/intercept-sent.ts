@@ -3,7 +3,7 @@ import { ActorDied, type ActorRef, describeError, GreenroomError, LimitExceeded 
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { InterceptedCall, Interceptor } from '../functions/intercept.ts'
 import { runInterceptors } from '../functions/run-interceptors.ts'
-import { leaveArguments, type RunningCall } from '../streams/argument-pumps.ts'
+import type { RunningCall } from '../streams/argument-pumps.ts'
 import { readMeta } from '../wire/call-meta.ts'
 import { NO_OPTIONS } from './call-options.ts'
 import { CallScope } from './call-scope.ts'
@@ -85,7 +85,6 @@ export async function interceptSent(
       void own.run(runInterceptors, interceptors, seen, perform, isFinal).then(resolve, reject).then(unlink)
     })
   } catch (error) {
-    if (own.request === undefined) await leaveArguments(args)
     if (failure !== undefined && error === failure.shown) throw failure.raw
     throw interceptorError(error, functionId, own.request !== undefined)
   } finally {

@@ -25,7 +25,7 @@ export interface InterceptedCall {
   /** `namespace#name`. */
   readonly functionId: string
   readonly kind: 'value' | 'stream' | 'context'
-  /** The caller's arguments, before any schema has checked them. */
+  /** A copy of the caller's arguments, before any schema has checked them. */
   readonly args: readonly unknown[]
   /** The other actor. A caller has no name if it is not in this actor's registry, such as the command. */
   readonly peer: { readonly id: string; readonly name: string | undefined }

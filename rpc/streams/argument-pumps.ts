@@ -1,4 +1,4 @@
-import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { type ActorRef, Cancelled, type RemoteActorError } from '../../node/errors/errors.ts'
@@ -6,7 +6,7 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { Channel } from './channel.ts'
 import { encodeFailure } from '../codec/error-codec.ts'
 import { PART_FIRST_ARGUMENT, type StreamArgument } from '../wire/protocol.ts'
-import { isStream, type StreamSource, takeSources } from './stream-sources.ts'
+import { isStream, leaveAll, type StreamSource, takeSources } from './stream-sources.ts'
 import type { Wire } from '../wire/wire.ts'
 
 /** A started call, with or without streaming arguments. */
@@ -59,16 +59,6 @@ export async function startCall(args: readonly unknown[], how: CallStart): Promi
     await leaveAll(sources)
     throw error
   }
-}
-
-/** Closes the streaming arguments of a call that did not start, and waits a bounded time for their clean-up. */
-export async function leaveArguments(args: readonly unknown[]): Promise<void> {
-  await leaveAll(takeSources(args, currentScope()).sources)
-}
-
-async function leaveAll(sources: readonly StreamSource[]): Promise<void> {
-  // The call's own error says more than that of a clean-up.
-  await Promise.allSettled(sources.map(async (source) => await waitAtMost(source.returnMs, source.leave())))
 }
 
 /** A call whose outcome waits a bounded time for its streaming arguments to close. */

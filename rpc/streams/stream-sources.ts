@@ -1,6 +1,7 @@
-import { Readable } from 'node:stream'
+import { finished, PassThrough, Readable } from 'node:stream'
 import { types } from 'node:util'
-import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { type Cancelled, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { MAX_STREAM_ARGUMENTS, type StreamArgument } from '../wire/protocol.ts'
 import { StreamReader } from './stream-reader.ts'
@@ -51,7 +52,7 @@ export function isStream(argument: unknown): argument is AsyncIterable<unknown> 
  *
  * @param scope the call's scope
  * @throws LimitExceeded above {@link MAX_STREAM_ARGUMENTS} streams
- * @throws InvalidArgument if a `ReadableStream` is locked
+ * @throws InvalidArgument if a `ReadableStream` is locked, or an earlier call has closed a stream unread
  */
 export function takeSources(
   args: readonly unknown[],
@@ -65,6 +66,10 @@ export function takeSources(
     )
   const locked = args.findIndex((arg) => arg instanceof ReadableStream && arg.locked)
   if (locked >= 0) throw new InvalidArgument(`args[${locked}] is a ReadableStream that is locked to another reader`)
+  // A closed generator or request would read as empty.
+  const closed = args.findIndex((arg) => closedUnread.has(arg as object))
+  if (closed >= 0)
+    throw new InvalidArgument(`args[${closed}] was closed when an earlier call failed: open a new stream`)
   const values: unknown[] = []
   const sources: StreamSource[] = []
   for (const [index, arg] of args.entries()) {
@@ -74,7 +79,53 @@ export function takeSources(
   return { values, sources }
 }
 
+/** How many calls hold a stream that none has opened yet. An opened one has `Infinity`, because its readers close it. */
+const holders = new WeakMap<object, number>()
+const closedUnread = new WeakSet<object>()
+
+/**
+ * Holds the streams among a call's arguments. The returned function releases them, closes each that no call holds or has
+ * opened, and waits a bounded time for that.
+ */
+export function holdStreams(args: readonly unknown[]): () => Promise<unknown> {
+  const streams = args.filter(isStream)
+  for (const stream of streams) {
+    // An error without a listener would crash the caller, as that of a missing file. The first read throws it.
+    if (!holders.has(stream) && 'on' in stream && 'pipe' in stream) (stream as Readable).on('error', () => {})
+    holders.set(stream, (holders.get(stream) ?? 0) + 1)
+  }
+  const release = async (stream: AsyncIterable<unknown>): Promise<void> => {
+    holders.set(stream, holders.get(stream)! - 1)
+    if (holders.get(stream) !== 0) return
+    const source = sourceOf(stream, 0, currentScope())
+    // A web stream stays locked, and any other iterable gives the next call a new iterator.
+    if ('next' in stream || stream instanceof Readable) closedUnread.add(stream)
+    await leaveAll([source])
+  }
+  // A stream that cannot be opened, such as a locked one, has already failed the call.
+  return async () => await Promise.allSettled(streams.map(release))
+}
+
+/** Closes the sources of a call that did not start, and waits a bounded time for their clean-up. */
+export async function leaveAll(sources: readonly StreamSource[]): Promise<void> {
+  // The call's own error says more than that of a clean-up.
+  await Promise.allSettled(sources.map(async (source) => await waitAtMost(source.returnMs, source.leave())))
+}
+
+/**
+ * Returns the stream to read and destroy in place of this one. To destroy a server's request would cut off the answer,
+ * so its body is read through a pipe, and the rest is discarded when that closes.
+ */
+export function destroyable(stream: Readable): Readable {
+  if (!('method' in stream && typeof stream.method === 'string')) return stream
+  const body = stream.pipe(new PassThrough({ objectMode: true, highWaterMark: 1 }))
+  finished(stream, (error) => error && body.destroy(error))
+  finished(body, () => stream.unpipe(body).resume())
+  return body
+}
+
 function sourceOf(stream: AsyncIterable<unknown>, index: number, scope: CancelScope): StreamSource {
+  holders.set(stream, Infinity)
   if (stream instanceof ReadableStream) return readableSource(stream as ReadableStream<unknown>, index)
   const source = SharedSource.join(stream, scope)
   return {
@@ -115,6 +166,7 @@ const shared = new WeakMap<Items | Readable, SharedSource>()
  */
 class SharedSource {
   readonly #key: Items | Readable
+  readonly #source: Items | Readable
   readonly #items: Items
   /** Readers must call `next()` in this scope. */
   readonly scope: CancelScope
@@ -126,7 +178,8 @@ class SharedSource {
 
   private constructor(key: Items | Readable, reader: CancelScope) {
     this.#key = key
-    this.#items = key instanceof Readable ? key[Symbol.asyncIterator]() : key
+    this.#source = key instanceof Readable ? destroyable(key) : key
+    this.#items = this.#source instanceof Readable ? this.#source[Symbol.asyncIterator]() : this.#source
     this.scope = CancelScope.beside(reader)
     shared.set(key, this)
   }
@@ -163,7 +216,7 @@ class SharedSource {
     shared.delete(this.#key)
     if (this.#reason !== undefined) this.scope.cancel(this.#reason)
     // The iterator of a Readable waits for a pending read before it returns, and that read may never end.
-    if (this.#key instanceof Readable) this.#key.destroy()
+    if (this.#source instanceof Readable) this.#source.destroy()
     await this.scope.run(async () => await this.#items.return?.())
     if (this.#cleanUpFailure !== undefined) throw this.#cleanUpFailure.error
   }

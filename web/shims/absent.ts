@@ -3,6 +3,9 @@
 
 /** Used only with `instanceof`. */
 export class Readable {}
+export class PassThrough {}
+
+export function finished(): void {}
 
 /** A page sends too few records to pay for the code that compiles their walks. */
 export class RecordWalks {

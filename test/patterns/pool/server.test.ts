@@ -185,7 +185,8 @@ describe('maxQueue', () => {
       await expect(pool.mapSettled(hold, NUMBERS).next()).rejects.toMatchObject(FULL)
       abort.abort(new RangeError('the client has left'))
       await expect(waiting).rejects.toThrow(RangeError)
-      const accepted = pool.run(sum, body)
+      expect(body.destroyed).toBe(true)
+      const accepted = pool.run(sum, Readable.from([1, 2]))
       seen.released.add('stuck')
       await stuck
       expect(await accepted).toBe(3)
