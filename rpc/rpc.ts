@@ -106,6 +106,8 @@ export interface Rpc
   onUnacknowledgedCancel(listener: (actor: ActorRef, why: string) => Promise<void>): void
   /** Sets the listener for called peers whose release is below the floor. */
   onTooOld(listener: (peer: ActorRef) => void): void
+  /** Sets the look-up of members whose records have no protocol number. */
+  findOlderPeers(find: (peerId: string) => ActorRef | undefined): void
   /** Reports a violation of another protocol, such as discovery. */
   reportViolation(peer: string, error: ProtocolError): void
   /** Sets the listener for all protocol violations. */
@@ -193,6 +195,9 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     },
     onTooOld: (listener) => {
       caller.lanes.onTooOld = listener
+    },
+    findOlderPeers: (find) => {
+      owners.findOlder = find
     },
     reportViolation: (peer, error) => violations.report(peer, error),
     onViolation: (listener) => {

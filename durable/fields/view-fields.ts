@@ -4,6 +4,7 @@
 // A comparison with the stored field would be exact, but each refusal would then reveal a hidden value. So this file never
 // sees a stored state. It traces what `fields` misses in the view, and tries sample values there.
 import { isDeepStrictEqual } from 'node:util'
+import { copyValue } from '../../rpc/codec/codec.ts'
 import type { Kind } from '../kind/kind.ts'
 import type { RunState } from '../kind/run-state.ts'
 import { NULL_TEXT, tryFieldText } from './field-text.ts'
@@ -39,7 +40,7 @@ export class ViewFields {
     const isRun = kind.workflow !== undefined
     this.#fields = isRun ? (view) => ({ user: (view as RunState).user }) : (view) => kind.fields!(view)
     // A view may change its argument.
-    this.#view = (state) => kind.view!(structuredClone(state), user)
+    this.#view = (state) => kind.view!(copyValue(state, 'state'), user)
     this.#initial = isRun ? {} : kind.initial()
     this.#samples = [...SAMPLES, user, ...literalsOf(String(kind.fields))]
   }

@@ -26,7 +26,7 @@ export interface Flow<Signals = AnySignals> {
    * succeeded, so that nothing outlives it.
    *
    * The copy has the result's data and the values of its getters, up to three getters deep. It lacks methods, promises,
-   * streams, fields that are not enumerable, and a client's internals. Using one throws `InvalidArgument`, which names the
+   * streams, iterators, fields that are not enumerable, and a client's internals. Using one throws `InvalidArgument`, which names the
    * step. So does passing on a copy that lacks data, because that looked like a client or was too large. Of an object with a
    * `toJSON`, only its JSON goes on to a caller or `flow.show`. An error's `toJSON` hides fields wherever a page may get it.
    * A receiver gets an `InvalidArgument` in place of a stream, a promise or headers. A child or a restart gets an object's

@@ -2,7 +2,9 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import { decode, encodeInPlace } from '../../rpc/codec/codec.ts'
-import { transferable } from '../../rpc/codec/transferable.ts'
+import type { InstanceRule } from '../../rpc/codec/encode-graph.ts'
+import { showsTemporal, STORED_GUARD } from '../../rpc/codec/temporal.ts'
+import { MAX_VALUE_DEPTH, transferable } from '../../rpc/codec/transferable.ts'
 import type { FieldStore, Store, StoredReceipt, StoredRow, StoredTimer } from './store.ts'
 
 /** The number of breaking migrations that this build knows, the first included. */
@@ -32,6 +34,12 @@ export const OWN_PREFIX = 'greenroom/'
 
 /** Stands in a receipt for a result that was erased. It is the one byte that no release can decode. */
 export const ERASED_RESULT: Uint8Array = Uint8Array.of(0xc1)
+
+/**
+ * Precedes a value that has a Temporal value in it: a regular expression's tag, and `['', STORED_GUARD, value]`. An older
+ * replica would otherwise compute with an error in that place. This way it fails, and its error quotes the flags.
+ */
+const TEMPORAL_GUARD = `\xD4\x78\x00\x93\xA0\xD9${String.fromCodePoint(STORED_GUARD.length)}${STORED_GUARD}`
 
 /** The text of a field's number or date has its decimal form from this position on. */
 export const NUMBER_AT = 17
@@ -111,8 +119,9 @@ export function existsAlready(
 }
 
 /** Encodes a value as a string of one character for each byte, which is compact and quick to compare. */
-export function pack(value: unknown, what: string): string {
-  return fromBytes(encodeInPlace(transferable(value, what)))
+export function pack(value: unknown, what: string, instances?: InstanceRule): string {
+  const bytes = encodeInPlace(transferable(value, what, MAX_VALUE_DEPTH, instances))
+  return showsTemporal(bytes) ? TEMPORAL_GUARD + fromBytes(bytes) : fromBytes(bytes)
 }
 
 /** Like {@link pack} without its checks, for a tree of the library's own values. */

@@ -2,7 +2,8 @@ import { types } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isObject } from '../../node/errors/is-error.ts'
 import { COST, HeapMeter } from './heap-budget.ts'
-import { describeUnsupported } from './unsupported-values.ts'
+import { isTemporal } from './temporal.ts'
+import { describeInstance, describeUnsupported, InstanceRefused } from './unsupported-values.ts'
 
 /** Empty slots in the sparse arrays of one value. @limit Values */
 // Holes are free to send but expensive to iterate.
@@ -49,9 +50,12 @@ export class ValueGraph {
   }
 }
 
+/** What becomes of an instance whose class has methods: it is refused, that refusal takes its place, or its fields do. */
+export type InstanceRule = 'refuse' | 'replace' | 'flatten'
+
 /** @throws InvalidArgument with the path to a part that cannot be sent, LimitExceeded if the heap is too small */
-export function toGraph(value: unknown, path: string, levels: number): ValueGraph {
-  return new GraphBuilder(path, levels).build(value)
+export function toGraph(value: unknown, path: string, levels: number, instances: InstanceRule = 'refuse'): ValueGraph {
+  return new GraphBuilder(path, levels, instances).build(value)
 }
 
 /** Whether msgpackr carries a string exactly. It replaces lone surrogates, and can drop a leading byte order mark. */
@@ -66,13 +70,15 @@ class GraphBuilder {
   readonly #meter = new HeapMeter()
   readonly #path: ValuePath
   readonly #maxLevels: number
+  readonly #instances: InstanceRule
   readonly #queue: { node: unknown[]; object: object; levels: number; place: Place }[] = []
   #holes = 0
   #recursion = 0
 
-  constructor(path: string, maxLevels: number) {
+  constructor(path: string, maxLevels: number, instances: InstanceRule) {
     this.#path = new ValuePath(path)
     this.#maxLevels = maxLevels
+    this.#instances = instances
   }
 
   build(value: unknown): ValueGraph {
@@ -119,7 +125,7 @@ class GraphBuilder {
     if (levels === 0)
       throw new InvalidArgument(`${this.#path.show()} is nested more than ${this.#maxLevels} levels deep`)
     this.#meter.spend(COST.collection)
-    const leaf = asLeaf(object)
+    const leaf = this.#checkClass(object) ?? asLeaf(object)
     // Assign the id first, because the object's contents may refer back to it.
     const node: unknown[] = []
     const id = this.#push(leaf ?? node)
@@ -129,6 +135,15 @@ class GraphBuilder {
     else this.#queue.push({ node, object, levels: levels - 1, place: this.#path.place })
     this.#recursion -= 1
     return id
+  }
+
+  /** Returns the error that takes an instance's place, if any. @throws InstanceRefused */
+  #checkClass(object: object): Error | undefined {
+    const why = this.#instances === 'flatten' ? undefined : describeInstance(object)
+    if (why === undefined) return undefined
+    const refusal = new InstanceRefused(`${this.#path.show()} is ${why}`)
+    if (this.#instances === 'refuse') throw refusal
+    return refusal
   }
 
   #fill(node: unknown[], object: object, levels: number): void {
@@ -206,7 +221,7 @@ class GraphBuilder {
 
 /** Returns a leaf node, or `undefined` for a container. A view is copied to its own buffer and its base class. */
 function asLeaf(object: object): unknown {
-  if (Error.isError(object) || object instanceof Error) return object
+  if (Error.isError(object) || object instanceof Error || isTemporal(object)) return object
   if (types.isDate(object)) return new Date(Date.prototype.getTime.call(object))
   if (types.isRegExp(object)) return isPlainText(object.source) ? new RegExp(object.source, object.flags) : undefined
   if (types.isArrayBuffer(object)) return new Uint8Array(object).slice().buffer

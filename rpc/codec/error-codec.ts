@@ -1,12 +1,14 @@
 import { classId, type ErrorClass, errorClass } from '../../node/errors/error-classes.ts'
 import { describeId, describeSource, type ErrorSource, noteId, noteSource } from '../../node/errors/error-source.ts'
 import { type ActorRef, describeError, ProtocolError, RemoteActorError, showActor } from '../../node/errors/errors.ts'
-import { isError, thrownInOrder } from '../../node/errors/is-error.ts'
+import { isError, isObject, thrownInOrder } from '../../node/errors/is-error.ts'
 import { ErrorValue, replaceErrors } from './error-value.ts'
 import { COST, HeapMeter } from './heap-budget.ts'
 import { indexCost } from './record-shape.ts'
 import { setOwn } from './set-own.ts'
-import { isPlain, transferable } from './transferable.ts'
+import { decodeTemporal } from './temporal.ts'
+import { isPlain, MAX_VALUE_DEPTH, transferable } from './transferable.ts'
+import { describeInstance } from './unsupported-values.ts'
 import { hidesValues, withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 
 /** Levels of `cause` and `errors` that are sent with an error. @limit Internal */
@@ -136,7 +138,7 @@ function encodeThrown(given: unknown, depth: number, budget: Budget, stack?: str
   const kept = depth < budget.depth ? given : (attempt(() => thrownInOrder(given)[0]) ?? given)
   const thrown = budget.replace?.(kept) ?? kept
   if (!isError(thrown)) {
-    const sent = budget.props ? portable(thrown, depth, budget) : undefined
+    const sent = budget.props && !isInstance(thrown) ? portable(thrown, depth, budget) : undefined
     return { ...(sent ?? { value: safeText(() => describeError(thrown), budget) }), ...describeId(thrown) }
   }
   budget.errors -= 1
@@ -188,6 +190,8 @@ function decodeThrown(
   const keys = Object.keys(props)
   // In a graph, many errors can share these parts, and each gets a copy.
   budget.meter.spend(COST.instance + COST.entry * keys.length + indexCost(keys))
+  const temporal = decodeTemporal(sent, props)
+  if (temporal !== undefined) return temporal
   if (exact instanceof Uint8Array) budget.meter.spend(exact.byteLength)
   const message = text(exact instanceof Uint8Array ? Buffer.from(exact).toString('utf16le') : encoded['message'])
   const error = instance(Class, message, sent)
@@ -265,7 +269,18 @@ function portable(value: unknown, depth: number, budget: Budget, isCode = false)
       ? safeText(() => describeError(error), budget)
       : new ErrorValue(encodeThrown(error, depth + 1, budget))
   const showText = hidesValues() && !isCode ? withoutHiddenValues : undefined
-  return attempt(() => ({ value: replaceErrors(transferable(value, 'error'), encodeInner, showText) }))
+  return attempt(() => ({ value: replaceErrors(withoutInstances(value), encodeInner, showText) }))
+}
+
+/** Like `transferable()`, but an instance's refusal takes its place, so that the data beside it arrives. */
+function withoutInstances(value: unknown): unknown {
+  // This throws for settings that hold a client, whose other fields can be secrets.
+  const flat = transferable(value, 'error', MAX_VALUE_DEPTH, 'flatten')
+  return flat === value ? value : transferable(value, 'the value', MAX_VALUE_DEPTH, 'replace')
+}
+
+function isInstance(thrown: unknown): boolean {
+  return isObject(thrown) && attempt(() => describeInstance(thrown)) !== undefined
 }
 
 /** Errors are user objects. A getter that throws loses only its own property. */

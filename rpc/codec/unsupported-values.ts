@@ -1,4 +1,7 @@
 import { types } from 'node:util'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { isError } from '../../node/errors/is-error.ts'
+import { isTemporal } from './temporal.ts'
 
 /** Safari 17 lacks the class `Iterator`. */
 const ITERATOR_PROTOTYPE: object = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object
@@ -6,9 +9,6 @@ const ITERATOR_PROTOTYPE: object = Object.getPrototypeOf(Object.getPrototypeOf([
 /** Advice for platform objects, whose internal state cannot be sent. */
 const ADVICE: Readonly<Record<string, string>> = {
   URLSearchParams: 'send its text',
-  Instant: 'send its text: String(instant)',
-  PlainDate: 'send its text: String(date)',
-  ZonedDateTime: 'send its text: String(time)',
   Headers: 'send its entries: [...headers]',
   FormData: 'send its entries: [...form]',
   Request: 'send its URL, headers and body',
@@ -31,7 +31,7 @@ const STREAM_ADVICE = 'to stream it, pass an async iterable as a top-level argum
  */
 export function describeUnsupported(object: object): string | undefined {
   if (types.isProxy(object)) return 'a proxy'
-  if (Array.isArray(object) || object instanceof URL) return undefined
+  if (Array.isArray(object) || object instanceof URL || isTemporal(object)) return undefined
   if (types.isMap(object) || types.isSet(object) || types.isDate(object) || types.isRegExp(object)) return undefined
   if (types.isBoxedPrimitive(object) || Error.isError(object) || object instanceof Error) return undefined
   if (types.isAnyArrayBuffer(object) || ArrayBuffer.isView(object)) return bytesRefusal(object)
@@ -44,6 +44,34 @@ export function describeUnsupported(object: object): string | undefined {
   const platform = platformClass(object)
   if (platform === undefined) return (object as { [UNSENDABLE]?: string })[UNSENDABLE]
   return `${/^[AEIO]/.test(platform) ? 'an' : 'a'} ${platform} (${ADVICE[platform] ?? 'send plain data and rebuild it in the receiver'})`
+}
+
+/** The refusal of {@link describeInstance}. To a program it is a plain `InvalidArgument`. */
+export class InstanceRefused extends InvalidArgument {
+  override name = 'InvalidArgument'
+}
+
+/**
+ * Describes an instance whose class has methods or accessors, or returns `undefined`. Its fields alone could lack a private
+ * one, or show what its `toJSON` hides. Errors have a codec of their own.
+ */
+export function describeInstance(object: object): string | undefined {
+  if (isError(object) || Buffer.isBuffer(object) || isTemporal(object)) return undefined
+  for (let at = Reflect.getPrototypeOf(object); at !== null && !isBuiltIn(at); at = Reflect.getPrototypeOf(at)) {
+    const member = Reflect.ownKeys(at).find((key) => key !== 'constructor' && isCode(at, key))
+    if (member === undefined) continue
+    return `an instance of ${object.constructor?.name || 'a class'}, whose methods and accessors (such as ${String(member)}) cannot be sent or stored: pass plain data, such as value.toJSON(), String(value) or an object literal, and rebuild the instance from that`
+  }
+  return undefined
+}
+
+function isBuiltIn(prototype: object): boolean {
+  return prototype === Object.prototype || prototype === Array.prototype || nameOfPlatformClass(prototype) !== undefined
+}
+
+function isCode(prototype: object, key: PropertyKey): boolean {
+  const member = Object.getOwnPropertyDescriptor(prototype, key)!
+  return 'get' in member || typeof member.value === 'function'
 }
 
 function bytesRefusal(object: ArrayBuffer | SharedArrayBuffer | ArrayBufferView): string | undefined {
@@ -91,7 +119,7 @@ function nameOfPlatformClass(prototype: object): string | undefined {
   return undefined
 }
 
-const isNative = (Class: Function): boolean => Function.prototype.toString.call(Class).endsWith('{ [native code] }')
+const isNative = (Class: Function): boolean => /\[native code\]\s*\}$/.test(Function.prototype.toString.call(Class))
 
 const isGlobal = (name: string, Class: Function): boolean =>
   /^[A-Z]/.test(name) && (globalThis as Record<string, unknown>)[name] === Class

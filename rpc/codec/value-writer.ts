@@ -6,6 +6,7 @@ import { encodeErrorValue } from './error-codec.ts'
 import { ErrorValue } from './error-value.ts'
 import { ARRAY_BUFFER, bigintToBytes, DATA_VIEW, EXTENSION, FIRST_RECORD, INVALID_DATE } from './msgpack.ts'
 import type { KeySet, TreeSink } from './record-walks.ts'
+import { encodeTemporal, isTemporal } from './temporal.ts'
 import { walkTree } from './transferable.ts'
 import {
   MAX_HEAD_BYTES,
@@ -215,6 +216,7 @@ export class ValueWriter implements TreeSink {
     else if (object instanceof ErrorValue) this.#tagged(EXTENSION.error, object.thrown)
     else if (isError(object)) this.#tagged(EXTENSION.error, encodeErrorValue(object))
     else if (types.isArrayBuffer(object)) this.#typedArray(ARRAY_BUFFER, new Uint8Array(object))
+    else if (isTemporal(object)) this.#tagged(EXTENSION.error, encodeTemporal(object))
     else this.#record(object)
   }
 

@@ -154,7 +154,9 @@ export class Channel implements CountedStream {
   }
 
   started(value: unknown): void {
-    this.#frames.send([STARTED, transferable(value, 'started value')])
+    const frame = [STARTED, transferable(value, 'started value')]
+    this.#frames.checkReadable(frame)
+    this.#frames.send(frame)
   }
 
   /**

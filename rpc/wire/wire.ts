@@ -58,12 +58,14 @@ export interface Wire {
   readonly widen?: (bytes: number) => void
   /** Whether the peer is known to be alive; no timeout ends the wire then. */
   readonly isPeerAlive?: (() => boolean) | undefined
+  /** Returns the peer if it is a member whose release cannot read Temporal values. */
+  readonly olderPeer?: (() => ActorRef | undefined) | undefined
 }
 
 /** The counters and callbacks that a wire reports to. */
 export type WireOwner = Pick<
   Wire,
-  'blame' | 'stats' | 'traffic' | 'link' | 'connection' | 'isLocal' | 'lostRelay' | 'isPeerAlive'
+  'blame' | 'stats' | 'traffic' | 'link' | 'connection' | 'isLocal' | 'lostRelay' | 'isPeerAlive' | 'olderPeer'
 >
 
 /**
@@ -193,6 +195,7 @@ export function memoryWires(stats?: Stats): [Wire, Wire] {
 
 /** Creates each peer's {@link WireOwner}. */
 export class WireOwners {
+  findOlder: (peer: string) => ActorRef | undefined = () => undefined
   readonly #violations: Violations
   readonly #stats: Stats
   readonly #isAlive: (peer: string) => boolean
@@ -227,6 +230,7 @@ export class WireOwners {
       connection,
       isLocal: connection && isUnixSocket(String(connection.remoteAddr)),
       isPeerAlive: () => this.#isAlive(peer),
+      olderPeer: () => this.findOlder(peer),
     }
   }
 

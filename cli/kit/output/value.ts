@@ -1,12 +1,14 @@
 import { isSuppressed } from '../../../node/errors/is-error.ts'
+import { isTemporal } from '../../../rpc/codec/temporal.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 
 /** Maximum nesting of a printed value, which prevents a stack overflow. */
 export const MAX_VALUE_DEPTH = 200
 
 /**
- * Converts a value for JSON. Dates, bigints and non-finite numbers become strings, and bytes become base64. Maps and
- * sets become arrays. Errors keep name, message, code, cause and suppressed errors. Undefined becomes null.
+ * Converts a value for JSON. Dates, Temporal values, bigints and non-finite numbers become strings, and bytes become
+ * base64. Maps and sets become arrays. Errors keep name, message, code, cause and suppressed errors. Undefined
+ * becomes null.
  *
  * @throws CommandError `NO_JSON` when the value is circular or nested deeper than 200 levels
  */
@@ -44,7 +46,7 @@ export function toPlain(value: unknown, convert: (value: unknown) => unknown, de
   if (value instanceof Map || value instanceof Set) return [...value].map(inner)
   if (ArrayBuffer.isView(value)) return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64')
   if (value instanceof ArrayBuffer) return Buffer.from(value).toString('base64')
-  if (value instanceof RegExp || value instanceof URL) return String(value)
+  if (value instanceof RegExp || value instanceof URL || isTemporal(value)) return String(value)
   if (value instanceof Error) {
     const { name, message, cause } = value
     const { code } = value as { code?: unknown }

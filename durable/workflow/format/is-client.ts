@@ -2,6 +2,7 @@
 import { EventEmitter } from 'node:events'
 import { Duplex, Stream } from 'node:stream'
 import { isError, isObject } from '../../../node/errors/is-error.ts'
+import { isTemporal } from '../../../rpc/codec/temporal.ts'
 import { isSecretName } from './value-text.ts'
 
 const URL_WITH_LOGIN = /:\/\/[^/]*@/
@@ -20,7 +21,10 @@ export function isService(value: object): boolean {
 export function isValueObject(value: object): boolean {
   const isSimple = ([key, field]: [string, PropertyDescriptor]): boolean =>
     'value' in field &&
-    (typeof field.value !== 'object' || field.value === null || field.value instanceof Date) &&
+    (typeof field.value !== 'object' ||
+      field.value === null ||
+      field.value instanceof Date ||
+      isTemporal(field.value)) &&
     !isSecretName(key) &&
     !(typeof field.value === 'string' && URL_WITH_LOGIN.test(field.value))
   const fields = Object.entries(Object.getOwnPropertyDescriptors(value))

@@ -2,6 +2,7 @@
 // or a retry edits them.
 import { LimitExceeded } from '../../../node/errors/errors.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
+import type { InstanceRule } from '../../../rpc/codec/encode-graph.ts'
 import { baseNameOf, firstTryOf } from '../../kind/run-names.ts'
 import type { Cancel } from '../../kind/run-requests.ts'
 import { fromBytes, pack, toBytes } from '../../store/format.ts'
@@ -125,8 +126,8 @@ export type LoadTimer = (timer: Pick<StoredTimer, 'path' | 'name'>) => Promise<S
 export class PageMissing extends Error {}
 
 /** @param what names the value in errors @throws InvalidArgument, LimitExceeded */
-export function encodeValue(value: unknown, what: string): Uint8Array {
-  const packed = pack(value, what)
+export function encodeValue(value: unknown, what: string, instances?: InstanceRule): Uint8Array {
+  const packed = pack(value, what, instances)
   if (packed.length <= MAX_RUN_VALUE_BYTES + ENTRY_MARGIN_BYTES) return toBytes(packed)
   throw new LimitExceeded(
     'MAX_RUN_VALUE_BYTES',

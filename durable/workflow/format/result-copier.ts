@@ -3,8 +3,9 @@ import { EventEmitter } from 'node:events'
 import { types } from 'node:util'
 import { isError, isObject } from '../../../node/errors/is-error.ts'
 import { setOwn } from '../../../rpc/codec/set-own.ts'
-import { MAX_TREE_DEPTH, transferable } from '../../../rpc/codec/transferable.ts'
-import { describeUnsupported } from '../../../rpc/codec/unsupported-values.ts'
+import { isTemporal } from '../../../rpc/codec/temporal.ts'
+import { MAX_TREE_DEPTH, MAX_VALUE_DEPTH, transferable } from '../../../rpc/codec/transferable.ts'
+import { describeInstance, describeUnsupported } from '../../../rpc/codec/unsupported-values.ts'
 import {
   CONVERSIONS,
   hasClientParts,
@@ -30,6 +31,9 @@ const OF_CLIENT = 'it belongs to a stream, a client or other internals'
 /** Stored reasons for leaving a member out. Such a member may be data, so its object cannot leave the run without it. */
 export const LIKE_CLIENT = 'it has methods and no toJSON, and so may be a client with secrets'
 export const NO_ROOM = 'the result would be too large'
+export const NO_ITEMS = 'its items are not in an array, a Set or a Map'
+/** A stored format. It stands for `Symbol.iterator` among keys. `for await` falls back on that, too. */
+export const ITERATOR = 'Symbol.iterator'
 /** More stored reasons. Most code never uses such a member, so its object leaves the run with an error in the member's place. */
 export const UNREAD = {
   stream: 'it is a stream or an emitter',
@@ -114,6 +118,7 @@ export class Copier {
     const names = attempt(() => [...membersOf(source).keys()]) ?? []
     const keys = types.isPromise(source) ? ['then'] : names.filter((key) => key[0] !== '_' && !CONVERSIONS.has(key))
     this.#extras.at(-1)!.push(['lack', [copy], keys, why])
+    if (attempt(() => isIterable(source))) this.#extras.at(-1)!.push(['lack', [copy], [ITERATOR], NO_ITEMS])
     return copy
   }
 
@@ -193,9 +198,17 @@ export class Copier {
       else if (isGetter || !Object.hasOwn(source, key)) extras.push(this.#getter(source, copy, key))
       else extras.push(['lack', [copy], [key], 'it is not enumerable'])
     }
+    if (list === undefined && isIterable(source) && !isCollection(copy)) extras.push(this.#items(source, copy))
     if (list !== undefined) extras.push([list, [copy], methods, [...(source as Headers)]])
     else if (methods.length > 0) extras.push(['method', [copy], methods, true])
     if (isError(source) && 'toJSON' in source) extras.push(['lack', [copy], hiddenFields(source), HIDDEN])
+  }
+
+  /** Makes a loop over the copy throw. An iterable with data of its own, such as a page of results, may still leave its run. */
+  #items(source: object, copy: object): Extra {
+    const hasData =
+      'toJSON' in source || isResponseStream(source) || (!('next' in source) && Object.keys(copy).length > 0)
+    return hasData ? ['method', [copy], [ITERATOR], true] : ['lack', [copy], [ITERATOR], NO_ITEMS]
   }
 
   #getter(source: object, copy: object, key: string, isExtra = true): Extra {
@@ -305,6 +318,10 @@ function guessInField(holder: object | undefined, value: object): Guess {
   return holder !== undefined && isInstance(holder) ? 'maybeClient' : 'data'
 }
 
+function isIterable(value: object): boolean {
+  return Symbol.iterator in value || Symbol.asyncIterator in value
+}
+
 function isStream(value: object): boolean {
   return value instanceof EventEmitter || value instanceof ReadableStream
 }
@@ -331,9 +348,10 @@ function losesInError(key: string, value: unknown, isField: boolean): boolean {
   return !isError(value) && !isPlainData(value) && !isInternal(key, value as object)
 }
 
-/** Whether the codec would send fields that a `toJSON` may hide. */
+/** Whether the codec would refuse an instance, or send fields that a `toJSON` may hide. */
 function hasModel(value: unknown): boolean {
-  return sentParts(value).some((part) => !isError(part) && 'toJSON' in part && Object.keys(part).length > 0)
+  const hidesFields = (part: object): boolean => !isError(part) && 'toJSON' in part && Object.keys(part).length > 0
+  return sentParts(value).some((part) => hidesFields(part) || describeInstance(part) !== undefined)
 }
 
 /** The parts of an error's field that the codec sends. */
@@ -342,12 +360,15 @@ function sentParts(field: unknown): object[] {
   return attempt(() => [...partsOf([field].flat().filter(isSent), isSent)]) ?? []
 }
 
-/** Whether the codec takes a value, and drops no field of an error or its causes. */
+/** Whether the codec takes a value's fields, and drops no field of an error or its causes. */
 function isWhole(value: unknown, levels: number = GETTER_LEVELS): boolean {
   const parts = (): unknown[] => (isError(value) && levels > 0 ? [value.cause, ...Object.values(value)] : [])
   return (
-    attempt(() => transferable([value], '') !== undefined && parts().every((part) => isWhole(part, levels - 1))) ===
-    true
+    attempt(
+      () =>
+        transferable([value], '', MAX_VALUE_DEPTH, 'flatten') !== undefined &&
+        parts().every((part) => isWhole(part, levels - 1)),
+    ) === true
   )
 }
 
@@ -367,7 +388,7 @@ export function isPlainData(value: unknown, levels: number = MAX_TREE_DEPTH, bud
         return false
       count += 1
     }
-    return count === Object.getOwnPropertyNames(value).length
+    return count === Object.getOwnPropertyNames(value).length && !(Symbol.iterator in value)
   }
   if (prototype === Date.prototype) return true
   if (prototype === Array.prototype) return (value as unknown[]).every((item) => isPlainData(item, levels - 1, budget))
@@ -398,9 +419,10 @@ export function isContainer(value: unknown): value is object {
 }
 
 function isLeaf(value: object): boolean {
-  if (types.isDate(value) || types.isRegExp(value)) return true
+  if (types.isProxy(value)) return false
+  if (types.isDate(value) || types.isRegExp(value) || isTemporal(value)) return true
   if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value)) return describeUnsupported(value) === undefined
-  return types.isBoxedPrimitive(value) ? !types.isSymbolObject(value) : !types.isProxy(value) && value instanceof URL
+  return types.isBoxedPrimitive(value) ? !types.isSymbolObject(value) : value instanceof URL
 }
 
 export function isCollection(value: object): boolean {

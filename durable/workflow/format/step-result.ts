@@ -4,7 +4,18 @@ import { InvalidArgument, LimitExceeded } from '../../../node/errors/errors.ts'
 import { isError, isObject } from '../../../node/errors/is-error.ts'
 import { setOwn } from '../../../rpc/codec/set-own.ts'
 import { findOldClients } from './old-clients.ts'
-import { Copier, type Extra, HIDDEN, isPlainData, LIKE_CLIENT, NO_ROOM, partsOf, UNREAD } from './result-copier.ts'
+import {
+  Copier,
+  type Extra,
+  HIDDEN,
+  isPlainData,
+  ITERATOR,
+  LIKE_CLIENT,
+  NO_ITEMS,
+  NO_ROOM,
+  partsOf,
+  UNREAD,
+} from './result-copier.ts'
 import type { Outcome } from './run.ts'
 
 type Stored = Outcome & { extras?: Extra[] }
@@ -14,9 +25,11 @@ export const getterNames = new WeakMap<object, readonly string[]>()
 /** For each restored model, its `toJSON`. */
 const jsonForms = new WeakMap<object, () => unknown>()
 /** For each restored object, the members that may be data, but cannot leave the run. */
-export const losses = new WeakMap<object, { key: string; error: () => Error; isNeeded: boolean }[]>()
+export const losses = new WeakMap<object, { key: string | symbol; error: () => Error; isNeeded: boolean }[]>()
 /** For each restored error, the fields that its `toJSON` has left out. */
 export const hiddenNames = new WeakMap<object, readonly string[]>()
+/** The restored `Headers` and `URLSearchParams`. */
+export const restoredLists = new WeakSet<object>()
 
 /** Encodes the fullest form of an outcome that fits. @throws LimitExceeded if its data alone is too large */
 export function encodeOutcome(outcome: Outcome, encode: (stored: Stored) => Uint8Array): Uint8Array {
@@ -41,7 +54,8 @@ export function encodeOutcome(outcome: Outcome, encode: (stored: Stored) => Uint
 /** Puts the extras back on the decoded objects. The added properties are not enumerable, so a log, a spread or a call never reads them. */
 export function restoreExtras(extras: readonly Extra[], step: string, outcome: unknown): void {
   const oldClients = findOldClients(extras)
-  for (const [kind, owners, keys, value] of extras) {
+  for (const [kind, owners, names, value] of extras) {
+    const keys = names.map((name) => (name === ITERATOR && isLacking(kind) ? Symbol.iterator : name))
     const isOld = kind === 'getter' && oldClients.has(value)
     const errorOf = (key: string | symbol): Error => {
       const why = isOld ? LIKE_CLIENT : kind === 'lack' ? String(value) : 'it is a function'
@@ -50,14 +64,15 @@ export function restoreExtras(extras: readonly Extra[], step: string, outcome: u
       )
     }
     const reason = kind === 'lack' ? value : undefined
-    const isNeeded = reason === LIKE_CLIENT || reason === NO_ROOM
-    if (reason === HIDDEN) addTo(hiddenNames, owners, keys)
+    const isNeeded = reason === LIKE_CLIENT || reason === NO_ROOM || reason === NO_ITEMS
+    if (reason === HIDDEN) addTo(hiddenNames, owners, names)
     else if (isOld || isNeeded || Object.values<unknown>(UNREAD).includes(reason)) {
       const lost = (keys.length > 0 ? keys : ['toJSON']).map((key) => ({ key, error: () => errorOf(key), isNeeded }))
       addTo(losses, owners.length > 0 ? owners : [...partsOf(outcome)].filter((part) => !isError(part)), lost)
-    } else if (kind === 'getter') addTo(getterNames, owners, keys)
+    } else if (kind === 'getter') addTo(getterNames, owners, names)
     const list =
       kind === 'Headers' || kind === 'URLSearchParams' ? new globalThis[kind](value as [string, string][]) : undefined
+    if (list !== undefined) restoredLists.add(owners[0]!)
     for (const key of list === undefined ? keys : [...keys, Symbol.iterator]) {
       const refuse = (): never => {
         throw errorOf(key)

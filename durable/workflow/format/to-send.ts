@@ -1,18 +1,19 @@
 // Prepares a value for leaving its run, where it loses its class, its methods and its extras.
 import { InvalidArgument } from '../../../node/errors/errors.ts'
-import { isError } from '../../../node/errors/is-error.ts'
+import { isError, isObject } from '../../../node/errors/is-error.ts'
 import { mapErrors } from '../../../rpc/codec/error-codec.ts'
 import { setOwn } from '../../../rpc/codec/set-own.ts'
-import { isInstance, membersOf } from './is-client.ts'
+import { describeInstance, InstanceRefused } from '../../../rpc/codec/unsupported-values.ts'
+import { membersOf } from './is-client.ts'
 import { emptyLike, hiddenFields, isCollection, isContainer, partsOf } from './result-copier.ts'
-import { getterNames, hiddenNames, losses, namesOf } from './step-result.ts'
+import { getterNames, hiddenNames, losses, namesOf, restoredLists } from './step-result.ts'
 
 /** A `user` is a caller that may be a page, and a `run` is a child or the next round. */
 type Receiver = 'caller' | 'user' | 'run' | 'operator'
 
 /**
  * Returns a value as it leaves its run. A restored object has its getters as fields. A model is replaced by its JSON, except
- * for a run, whose code expects its own fields and types.
+ * for a run, whose code expects its own fields and types. Any other instance with methods stays, for the codec to refuse.
  *
  * @throws InvalidArgument if it lacks data. An operator's view, an error and a replay must not fail, so they get
  * that error in place of the data.
@@ -23,11 +24,12 @@ export function toSend<T>(value: T, to: Receiver = 'caller'): T {
   function copyOf(part: unknown, mayThrow: boolean): unknown {
     if (!isContainer(part)) return part
     if (copies.has(part)) return copies.get(part)![1]
-    if (isRestoredList(part)) return new InvalidArgument('headers and queries do not leave a run: pass their entries')
+    if (restoredLists.has(part))
+      return new InvalidArgument('headers and queries do not leave a run: pass their entries')
     const lostJson = to === 'run' ? undefined : losses.get(part)?.find(({ key }) => key === 'toJSON')
     if (lostJson !== undefined) return throwIf(mayThrow, lostJson.error())
     const source = to === 'run' || isError(part) ? part : jsonOf(part)
-    if (!isContainer(source)) return source
+    if (!isContainer(source) || (to !== 'run' && describeInstance(source) !== undefined)) return source
     const copy = isError(source) ? (mapErrors(source, (error) => error) as Error) : emptyLike(source)
     copies.set(part, [source, copy, mayThrow && !isError(source)])
     return copy
@@ -38,7 +40,7 @@ export function toSend<T>(value: T, to: Receiver = 'caller'): T {
     for (const { key, error, isNeeded } of losses.get(source) ?? []) {
       // The workflow may have set or deleted the member.
       const isLost = isError(copy) ? Object.hasOwn(copy, key) : Object.hasOwn(source, key) && !Object.hasOwn(copy, key)
-      if (isLost) setOwn(copy, key, throwIf(mayThrow && isNeeded, error()))
+      if (isLost) setOwn(copy, key as string, throwIf(mayThrow && isNeeded, error()))
     }
     if (to === 'user' && isError(source))
       for (const key of hiddenNames.get(source) ?? hiddenFields(source)) Reflect.deleteProperty(copy, key)
@@ -48,8 +50,10 @@ export function toSend<T>(value: T, to: Receiver = 'caller'): T {
 
 /** Refuses arguments of which another run would get only the internals. @param what names them @throws InvalidArgument */
 export function checkWhole(args: readonly unknown[], what: string): void {
-  const paths = new Map<unknown, string>([[args, 'args']])
+  const paths = new Map<object, string>([[args, 'args']])
   for (const [part, path] of paths) {
+    const why = describeInstance(part)
+    if (why !== undefined) throw new InstanceRefused(`${what}: ${path} is ${why}`)
     if (!isContainer(part) || isError(part)) continue
     if (needsMethods(part))
       throw new InvalidArgument(
@@ -58,19 +62,17 @@ export function checkWhole(args: readonly unknown[], what: string): void {
     const items = part instanceof Map || part instanceof Set ? [...part] : part
     for (const key of namesOf(items)) {
       const item: unknown = Reflect.get(items, key)
-      if (typeof item === 'object' && !paths.has(item))
+      if (isObject(item) && !paths.has(item))
         paths.set(item, Array.isArray(items) ? `${path}[${key}]` : `${path}.${key}`)
     }
   }
 }
 
-/** Whether an object stands for a text or a number, or has private fields. */
+/** Whether a step's result stands for a text or a number. */
 function needsMethods(part: object): boolean {
   if (isCollection(part)) return false
   const members = membersOf(part)
   const names = namesOf(part)
-  const hasPrivateFields = (): boolean => names.length === 0 || String(part.constructor).includes('this.#')
-  if (isInstance(part) && members.size > 0 && hasPrivateFields()) return true
   const hasMethod = (key: string): boolean => members.has(key) && typeof Reflect.get(part, key) === 'function'
   const json = hasMethod('toJSON') ? jsonOf(part) : {}
   if (!isContainer(json)) return true
@@ -79,11 +81,7 @@ function needsMethods(part: object): boolean {
 }
 
 function needsCopy(part: object): boolean {
-  return 'toJSON' in part || getterNames.has(part) || losses.has(part) || hiddenNames.has(part) || isRestoredList(part)
-}
-
-function isRestoredList(part: object): boolean {
-  return Object.hasOwn(part, Symbol.iterator) && Object.keys(part).length === 0
+  return 'toJSON' in part || [getterNames, losses, hiddenNames, restoredLists].some((known) => known.has(part))
 }
 
 function jsonOf(part: object): unknown {

@@ -3,6 +3,7 @@ import { inspect } from 'node:util'
 import { describeCauses, describeError } from '../../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../../node/errors/hidden-values.ts'
 import { isError, isObject } from '../../../node/errors/is-error.ts'
+import { isTemporal } from '../../../rpc/codec/temporal.ts'
 import type { RunValue } from './tree-rows.ts'
 
 const MAX_DEPTH = 20
@@ -55,7 +56,7 @@ class Redactor {
   copy(value: unknown): unknown {
     this.#room -= 1
     if (typeof value === 'string' || value instanceof URL) return this.#copyText(String(value))
-    if (!isObject(value) || value instanceof Date || value instanceof RegExp) return value
+    if (!isObject(value) || value instanceof Date || value instanceof RegExp || isTemporal(value)) return value
     if (isError(value)) return literal(`[${this.#copyText(describeError(value) + describeCauses(value))}]`)
     if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return literal(`[${value.byteLength} bytes]`)
     if (this.#ancestors.has(value)) return literal('[circular]')

@@ -119,7 +119,9 @@ async function undo(run: RunSql, onceSql: OnceSql): Promise<void> {
 }
 
 function encodeResult({ name }: OnceAttempt, value: unknown): Uint8Array {
-  return encodeOutcome({ value }, (stored) => encodeValue(stored, `the result of once in the step '${name}'`))
+  return encodeOutcome({ value }, (stored) =>
+    encodeValue(stored, `the result of once in the step '${name}'`, 'flatten'),
+  )
 }
 
 /** @param page undefined if the result was deleted just after the claim had found it */

@@ -2,6 +2,7 @@
 import { describeError } from '../../../node/errors/errors.ts'
 import { isAnyCancellationError } from '../../../node/scopes/cancellation-errors.ts'
 import { checkBody } from '../../../node/scopes/timeouts.ts'
+import { InstanceRefused } from '../../../rpc/codec/unsupported-values.ts'
 import type { Flow, FlowNursery, FlowNurseryOptions, ReceiveOptions } from '../../kind/flow-types.ts'
 import type { Kind } from '../../kind/kind.ts'
 import { checkName, joinId, retriedId } from '../../kind/run-names.ts'
@@ -9,7 +10,7 @@ import { describeUnknownSignal } from '../../kind/workflow-definition.ts'
 import { looksLikeTimestamp } from '../../transaction/due-time.ts'
 import { Branches, type Surroundings } from './branches.ts'
 import { currentSite, showCallSite, whyNoTraces } from '../format/call-site.ts'
-import { type Effects, valueOf } from './effects.ts'
+import { type Effects, never, valueOf } from './effects.ts'
 import { ErrorPlaces } from '../format/error-places.ts'
 import {
   encodeShown,
@@ -85,7 +86,9 @@ export class Execution {
     const problem = this.#refuseEnd(outcome)
     if (problem !== undefined) return await this.#effects.replayMismatch(problem)
     if ('value' in outcome && this.#nextArguments !== undefined) return await this.#effects.restart(this.#nextArguments)
-    return await this.#effects.finish(this.#finishOf(outcome))
+    const finish = this.#finishOf(outcome)
+    if (finish instanceof InstanceRefused) return await this.#effects.replayMismatch(finish.message)
+    return await this.#effects.finish(finish)
   }
 
   /** The methods of `flow` need no `this`, so a workflow may destructure it. */
@@ -104,7 +107,7 @@ export class Execution {
       call: (...args: Parameters<FlowNursery['start']>) => begin(() => this.#call(...args)),
       shield: (body: () => unknown) => this.#watch.adopt(this.#shield(body)),
       restart: (...args: unknown[]) => this.#restart(args),
-      show: (value: unknown) => this.#effects.show(encodeShown(toSend(value, 'user'))),
+      show: (value: unknown) => this.#show(value),
       now: () => this.#sequencer.readTime(),
     }
     return flow as Flow
@@ -224,10 +227,18 @@ export class Execution {
     )
   }
 
+  #show(value: unknown): void {
+    const shown = this.#sequencer.encode(() => encodeShown(toSend(value, 'user')))
+    if (shown !== undefined) this.#effects.show(shown)
+  }
+
   /** The restart itself follows when the function has returned, so its `finally` blocks run. */
   #restart(args: readonly unknown[]): Promise<void> {
-    checkWhole(args, 'the arguments of flow.restart')
-    this.#nextArguments = encodeValue(toSend(args, 'run'), 'the arguments of flow.restart')
+    this.#nextArguments = this.#sequencer.encode(() => {
+      checkWhole(args, 'the arguments of flow.restart')
+      return encodeValue(toSend(args, 'run'), 'the arguments of flow.restart')
+    })
+    if (this.#nextArguments === undefined) return never()
     this.#sequencer.isRestarting = true
     return Promise.resolve()
   }
@@ -252,7 +263,7 @@ export class Execution {
     return this.#replay.refuseEnd('returns')
   }
 
-  #finishOf(outcome: Outcome): Finish {
+  #finishOf(outcome: Outcome): Finish | InstanceRefused {
     const status = 'value' in outcome ? 'done' : isAnyCancellationError(outcome.error) ? 'cancelled' : 'failed'
     if ('error' in outcome) logForUsers(this.#kind, this.#key, outcome.error)
     try {
@@ -261,6 +272,7 @@ export class Execution {
       const place = 'error' in outcome ? this.#places.find(outcome.error) : undefined
       return { type: 'finish', status, outcome: encodeValue(toSend(outcome, receiver), what), place }
     } catch (error) {
+      if (error instanceof InstanceRefused) return error
       logForUsers(this.#kind, this.#key, error)
       return { type: 'finish', status: 'failed', outcome: encodeValue({ error }, 'an error') }
     }

@@ -7,7 +7,7 @@ import { type Kind, KIND } from '../../kind/kind.ts'
 import { baseNameOf, cancelId, checkName, nextId, startId, treePrefix } from '../../kind/run-names.ts'
 import { pathOf } from '../../store/format.ts'
 import type { Surroundings } from './branches.ts'
-import { valueOf } from './effects.ts'
+import { never, valueOf } from './effects.ts'
 import type { NurserySettings } from '../format/flow-arguments.ts'
 import { type ChildEntry, encodeValue, type OperationResult, type OperationEntry } from '../format/journal.ts'
 import type { StartOperation } from '../format/operation-types.ts'
@@ -64,10 +64,9 @@ export class NurseryBlock {
 
   async start(name: string, workflow: unknown, ...args: unknown[]): Promise<void> {
     try {
-      const result = await this.#host.sequencer.runInOrder(
-        this.#prepareStart(name, workflow, args),
-        this.#host.around(),
-      )
+      const { sequencer, around } = this.#host
+      const start = sequencer.encode(() => this.#prepareStart(name, workflow, args))
+      const result = await (start === undefined ? never() : sequencer.runInOrder(start, around()))
       if ('error' in result) throw result.error
       if (result.isAdded !== true) return
       this.#children.set(name, { value: result.value })
@@ -185,7 +184,7 @@ export class NurseryBlock {
     // Earlier releases have started children with any arguments.
     if (!this.#host.hasEnded(id)) checkWhole(args, what)
     // The code may change its arguments before they are committed.
-    const encoded = encodeValue(toSend(args, 'run'), what)
+    const encoded = encodeValue(toSend(args, 'run'), what, 'flatten')
     this.#children.set(name, undefined)
     const copies = decode(encoded) as unknown[]
     const undone = this.#host.undone.get(id)

@@ -4,6 +4,7 @@ import { Condition } from '../../../node/async/condition.ts'
 import { describeError } from '../../../node/errors/errors.ts'
 import { isObject } from '../../../node/errors/is-error.ts'
 import { SavedContext } from '../../../node/scopes/saved-context.ts'
+import { InstanceRefused } from '../../../rpc/codec/unsupported-values.ts'
 import { nameOf } from '../../kind/run-names.ts'
 import { Invocation } from '../../transaction/invocation.ts'
 import type { Surroundings } from './branches.ts'
@@ -182,6 +183,20 @@ export class Sequencer {
   replayMismatch(problem: string): Promise<never> {
     this.#halt()
     return this.#watch.outside(() => this.#effects.replayMismatch(problem))
+  }
+
+  /**
+   * Encodes a value that leaves the function. If it has an instance with methods, this gives the run up and returns
+   * undefined. That is a mistake in the code, for which a `catch` must not undo finished steps.
+   */
+  encode<T>(encode: () => T): T | undefined {
+    try {
+      return encode()
+    } catch (error) {
+      if (!(error instanceof InstanceRefused)) throw error
+      void this.replayMismatch(error.message)
+      return undefined
+    }
   }
 
   /** Refuses a race of steps that have been answered already. */

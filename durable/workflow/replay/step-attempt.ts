@@ -264,7 +264,10 @@ export class StepAttempt {
     }
     const what = `the ${hasFailed ? 'error' : 'result'} of the step '${this.#code.name}'`
     try {
-      return { entry: encodeOutcome(outcome, (stored) => encodeValue({ ...entry, ...stored }, what)), hasFailed }
+      return {
+        entry: encodeOutcome(outcome, (stored) => encodeValue({ ...entry, ...stored }, what, 'flatten')),
+        hasFailed,
+      }
     } catch (error) {
       // Another attempt would repeat the step's effects, and end the same way.
       return this.#end({ error })

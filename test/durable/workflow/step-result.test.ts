@@ -145,7 +145,11 @@ test('what a call can send keeps its stored form', () => {
   for (const value of [undefined, row, [row, row], /a/.exec('a'), new Set([row]), new Error('a', { cause: row })])
     expect(encoded({ value })).toEqual(encodeValue({ value }, 'it'))
   const value = { answer: new Answer(), box: new Box(1), _row: row }
-  expect((decode(encoded({ value })) as OperationEntry).value).toStrictEqual(copyValue(value, 'it'))
+  expect((decode(encoded({ value })) as OperationEntry).value).toStrictEqual({
+    answer: { turns: ['an invoice'] },
+    box: {},
+    _row: row,
+  })
 })
 
 test('extras keep their stored format', () => {
@@ -279,7 +283,6 @@ test.each<[string, (user: object) => Error]>([
   ['its cause', (user) => new Error('no', { cause: user })],
   ["its cause's field", (user) => new Error('no', { cause: errorWith({ user }) })],
   ['a deep cause', (user) => range(6).reduce((cause) => new Error('no', { cause }), errorWith({ user }))],
-  ['an item with methods', (user) => errorWith({ errors: [Object.assign(new Cart(), { user })] })],
   ['its errors', (user) => new AggregateError([errorWith({ user, fail }), { user }])],
   ['its errors by name', (user) => errorWith({ errors: { name: errorWith({ user }) } })],
 ])('an error leaves with only the JSON of a model in %s', (_, make) => {
@@ -288,6 +291,13 @@ test.each<[string, (user: object) => Error]>([
     expect(shown(error)).toBe(shown(make({ name: 'ada' })))
     expect(inspect(error, { depth: null })).toContain('hunter2')
   }
+})
+
+test('an error leaves with only the JSON of a model in an item with methods', () => {
+  const make = (user: object) => errorWith({ errors: [Object.assign(new Cart(), { user })] })
+  const item = { lines: [{ cents: 5 }], user: { name: 'ada' } }
+  expect(sent(stored(make(new User())))).toHaveProperty('errors', [item])
+  expect(sent(make(stored(new User())))).toHaveProperty('errors', [JSON.stringify(item)])
 })
 
 test('an error with a model keeps its class, its code and its source', () => {
@@ -384,9 +394,9 @@ test.each<[string, () => unknown]>([
     expect(() => checkWhole([holder], 'it')).toThrow(InvalidArgument)
 })
 
-test('another run can get models, dates, bytes, URLs and errors', () => {
-  const args = [new User(), new Cart(), new Date(), Buffer.of(1), new URL('file:///a'), new Error('no'), { valueOf: 1 }]
-  expect(() => checkWhole([...args, ...stored(args), {}, null], 'it')).not.toThrow()
+test("another run can get a step's models, dates, bytes, URLs and errors", () => {
+  const args = [new Date(), Buffer.of(1), new URL('file:///a'), new Error('no'), { valueOf: 1 }]
+  expect(() => checkWhole([...args, ...stored([new User(), new Cart(), ...args]), {}, null], 'it')).not.toThrow()
 })
 
 test.each(['child', 'restart'])('a run fails before its %s gets a Decimal', async (key) => {

@@ -36,11 +36,7 @@ const named = Object.assign([1, 2], { extra: 'x', 'odd key': [3] })
 
 class Film {
   title = 'x'
-  #secret = 1
   static kind = 'film'
-  get secret(): number {
-    return this.#secret
-  }
 }
 class Reel extends Array<number> {}
 class Cast extends Map<string, number> {}
@@ -271,7 +267,6 @@ describe('a value that would lose its type is refused with its path and advice',
     ['WebAssembly.Module', () => new wasm.Module(new Uint8Array([0, 97, 115, 109, 1, 0, 0, 0])), 'is a Module'],
     ['WebAssembly.Memory', () => new wasm.Memory({ initial: 1 }), 'is a Memory'],
     ['Intl', () => new Intl.NumberFormat(), 'is a NumberFormat'],
-    ['Temporal', () => Temporal.Now.instant(), 'is an Instant (send its text'],
     ['an iterator', () => [1].values(), 'is an iterator (send an array of its items)'],
     ['FinalizationRegistry', () => new FinalizationRegistry(() => {}), 'is a FinalizationRegistry'],
     ['a boxed symbol', () => Object(Symbol('x')), 'is a symbol'],
