@@ -120,8 +120,8 @@ export function existsAlready(
 
 /** Encodes a value as a string of one character for each byte, which is compact and quick to compare. */
 export function pack(value: unknown, what: string, instances?: InstanceRule): string {
-  const bytes = encodeInPlace(transferable(value, what, MAX_VALUE_DEPTH, instances))
-  return showsTemporal(bytes) ? TEMPORAL_GUARD + fromBytes(bytes) : fromBytes(bytes)
+  const packed = packTree(transferable(value, what, MAX_VALUE_DEPTH, instances))
+  return showsTemporal(packed) ? TEMPORAL_GUARD + packed : packed
 }
 
 /** Like {@link pack} without its checks, for a tree of the library's own values. */

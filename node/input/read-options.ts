@@ -51,6 +51,9 @@ export function readOptions<Options extends object>(
 /** A refused value for an error message: short, on one line, and with the quotes that show a string to be one. */
 export function showGiven(value: unknown): string {
   if (isSlowToShow(value)) return 'a value that is too large to show'
+  // Node shows a Temporal value without its text.
+  const tag = hasParts(value) ? Object.prototype.toString.call(value).slice('[object '.length, -1) : ''
+  if (tag.startsWith('Temporal.')) return `${tag} ${String(value)}`
   return inspect(value, { depth: 0, maxStringLength: 80, breakLength: Infinity }).slice(0, 200)
 }
 

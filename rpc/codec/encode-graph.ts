@@ -221,8 +221,10 @@ class GraphBuilder {
 
 /** Returns a leaf node, or `undefined` for a container. A view is copied to its own buffer and its base class. */
 function asLeaf(object: object): unknown {
-  if (Error.isError(object) || object instanceof Error || isTemporal(object)) return object
+  if (Array.isArray(object)) return undefined
+  if (Error.isError(object) || object instanceof Error) return object
   if (types.isDate(object)) return new Date(Date.prototype.getTime.call(object))
+  if (isTemporal(object)) return object
   if (types.isRegExp(object)) return isPlainText(object.source) ? new RegExp(object.source, object.flags) : undefined
   if (types.isArrayBuffer(object)) return new Uint8Array(object).slice().buffer
   if (!ArrayBuffer.isView(object)) return undefined

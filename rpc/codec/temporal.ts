@@ -5,7 +5,7 @@ const TAG = /^Temporal\.(Instant|ZonedDateTime|Duration|Plain(?:Date|Time|DateTi
 /** The error's one property. A stored format. */
 const KEY = 'greenroomTemporal'
 /** The key in msgpack. */
-const MARK = Buffer.from(`\u00B1${KEY}`, 'latin1')
+const MARK = `\u00B1${KEY}`
 /** The flags of the regular expression that wraps a stored value with a Temporal value in it. A stored format. */
 export const STORED_GUARD = 'this value has a Temporal value in it, which needs a newer greenroom'
 
@@ -15,7 +15,8 @@ type Content = readonly [text: string, fields?: Temporal.DurationLikeObject]
 /** Whether a value is of Temporal, or of a polyfill. It runs none of the value's code. */
 export function isTemporal(value: object): boolean {
   const prototype = Reflect.getPrototypeOf(value)
-  const tag: unknown = prototype && Object.getOwnPropertyDescriptor(prototype, Symbol.toStringTag)?.value
+  if (prototype === null || prototype === Object.prototype || prototype === Array.prototype) return false
+  const tag: unknown = Object.getOwnPropertyDescriptor(prototype, Symbol.toStringTag)?.value
   return typeof tag === 'string' && TAG.test(tag)
 }
 
@@ -56,8 +57,7 @@ function showTemporal(this: Temporal.Instant): string {
   return `${this[Symbol.toStringTag]} ${this.toString()}`
 }
 
-/** Whether a release without Temporal would read an error in place of a value, also in nested bytes. */
-export function showsTemporal(bytes: Uint8Array): boolean {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  return buffer.includes(MARK) && !buffer.includes(STORED_GUARD)
+/** Whether a release without Temporal would read an error in place of a value, also in nested bytes. @param encoded as Latin-1 */
+export function showsTemporal(encoded: string): boolean {
+  return encoded.includes(MARK) && !encoded.includes(STORED_GUARD)
 }

@@ -6,6 +6,9 @@ import { isTemporal } from './temporal.ts'
 /** Safari 17 lacks the class `Iterator`. */
 const ITERATOR_PROTOTYPE: object = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object
 
+/** These spare the slow test for a platform's class. */
+const COMMON_PROTOTYPES: ReadonlySet<unknown> = new Set([Object, Array, Date, Map, Set].map((Class) => Class.prototype))
+
 /** Advice for platform objects, whose internal state cannot be sent. */
 const ADVICE: Readonly<Record<string, string>> = {
   URLSearchParams: 'send its text',
@@ -31,7 +34,7 @@ const STREAM_ADVICE = 'to stream it, pass an async iterable as a top-level argum
  */
 export function describeUnsupported(object: object): string | undefined {
   if (types.isProxy(object)) return 'a proxy'
-  if (Array.isArray(object) || object instanceof URL || isTemporal(object)) return undefined
+  if (Array.isArray(object) || object instanceof URL) return undefined
   if (types.isMap(object) || types.isSet(object) || types.isDate(object) || types.isRegExp(object)) return undefined
   if (types.isBoxedPrimitive(object) || Error.isError(object) || object instanceof Error) return undefined
   if (types.isAnyArrayBuffer(object) || ArrayBuffer.isView(object)) return bytesRefusal(object)
@@ -41,6 +44,7 @@ export function describeUnsupported(object: object): string | undefined {
   if (types.isModuleNamespaceObject(object)) return 'a module'
   if (Symbol.asyncIterator in object || object instanceof ReadableStream) return `an async iterable (${STREAM_ADVICE})`
   if (Object.prototype.isPrototypeOf.call(ITERATOR_PROTOTYPE, object)) return 'an iterator (send an array of its items)'
+  if (isTemporal(object)) return undefined
   const platform = platformClass(object)
   if (platform === undefined) return (object as { [UNSENDABLE]?: string })[UNSENDABLE]
   return `${/^[AEIO]/.test(platform) ? 'an' : 'a'} ${platform} (${ADVICE[platform] ?? 'send plain data and rebuild it in the receiver'})`
@@ -56,17 +60,17 @@ export class InstanceRefused extends InvalidArgument {
  * one, or show what its `toJSON` hides. Errors have a codec of their own.
  */
 export function describeInstance(object: object): string | undefined {
-  if (isError(object) || Buffer.isBuffer(object) || isTemporal(object)) return undefined
   for (let at = Reflect.getPrototypeOf(object); at !== null && !isBuiltIn(at); at = Reflect.getPrototypeOf(at)) {
     const member = Reflect.ownKeys(at).find((key) => key !== 'constructor' && isCode(at, key))
     if (member === undefined) continue
+    if (isError(object) || Buffer.isBuffer(object) || isTemporal(object)) return undefined
     return `an instance of ${object.constructor?.name || 'a class'}, whose methods and accessors (such as ${String(member)}) cannot be sent or stored: pass plain data, such as value.toJSON(), String(value) or an object literal, and rebuild the instance from that`
   }
   return undefined
 }
 
 function isBuiltIn(prototype: object): boolean {
-  return prototype === Object.prototype || prototype === Array.prototype || nameOfPlatformClass(prototype) !== undefined
+  return COMMON_PROTOTYPES.has(prototype) || nameOfPlatformClass(prototype) !== undefined
 }
 
 function isCode(prototype: object, key: PropertyKey): boolean {

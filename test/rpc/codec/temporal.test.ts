@@ -4,6 +4,7 @@ import { toJson } from '../../../cli/kit/output/value.ts'
 import { pack, unpack } from '../../../durable/store/format.ts'
 import { valueText } from '../../../durable/workflow/format/value-text.ts'
 import { topic, waitForActor } from '../../../index.ts'
+import { showGiven } from '../../../node/input/read-options.ts'
 import { copyValue, decode, encode } from '../../../rpc/codec/codec.ts'
 import { runAndReplay, serve } from '../../durable/workflow/support.ts'
 import { openService } from '../../features/pages/support.ts'
@@ -70,6 +71,7 @@ test("an instant stays when its zone's rules have changed, and an unknown zone l
 })
 
 test('the command and an operator see the text', () => {
+  expect(showGiven(day())).toBe('Temporal.PlainDate 2027-01-31')
   const value = copyValue({ due: day() }, 'value')
   expect(toJson(value)).toEqual({ due: '2027-01-31' })
   for (const text of [inspect(value), valueText(value, { maxLength: 100 }).text])
