@@ -160,6 +160,7 @@ async function perform(
     // The root enforces each call's timeout. This one covers a root that does not answer.
     const limitMs = timeoutMs > 0 ? Math.min(MAX_TIMEOUT_MS, timeoutMs + DEADLINE_SKEW_MS) : 0
     const all = await failAfterUnlessZero(limitMs, async () => await rpc.relay(targetOf(root), ids, call))
+    if (all === undefined) return await callDirectly(actors)
     for (const [index, outcome] of all.entries()) outcomes.set(ids[index]!, outcome)
   } catch (error) {
     const late = error instanceof DeadlineExceeded && timeoutMs > 0

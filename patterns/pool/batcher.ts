@@ -41,7 +41,7 @@ export class Batcher {
     for (let task: PoolTask | undefined = first; task !== undefined && entries.length < most; task = task.next) {
       ms += this.#expectedMs(task.functionId)
       if (ms > POOL_BATCH_MS || task.hasStreams || task.needsOwnCall) break
-      const args = task.args.every(isSmall) ? task.args : tryEncode(task.args)
+      const args = task.encoded ?? (task.args.every(isSmall) ? task.args : tryEncode(task.args))
       if (args === undefined) break
       bytes += args.length
       if (bytes > MAX_POOL_BATCH_BYTES) break

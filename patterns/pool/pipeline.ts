@@ -70,10 +70,10 @@ export class Pipeline {
   }
 
   /** Returns a task's encoded arguments, or `undefined` if it needs a plain call. */
-  encode({ functionId, args }: PoolTask): Uint8Array | undefined {
+  encode({ functionId, args, encoded }: PoolTask): Uint8Array | undefined {
     const left = this.#plainCallsLeft.get(functionId) ?? 0
     if (left > 0) return void this.#plainCallsLeft.set(functionId, left - 1)
-    const bytes = tryEncode(args)
+    const bytes = encoded ?? tryEncode(args)
     if (bytes !== undefined && bytes.length <= MAX_QUEUED_VALUE_BYTES) return bytes
     this.recordLarge(functionId)
     return undefined

@@ -21,8 +21,9 @@ export interface TaskHolder {
 /** One task, from its submission to its outcome. */
 export class PoolTask extends CancelListener {
   readonly functionId: string
-  /** The pool's own copy, from the submission on. */
+  /** The pool's own copy, from the submission on. It is empty if `encoded` has the arguments. */
   args: readonly unknown[]
+  encoded: Uint8Array | undefined
   readonly options: Layered<PoolTaskOptions>
   /** Set for an `async function*`. It receives the stream of each attempt, and the task ends when the producer does. */
   readonly onStream: StreamAttempt<unknown> | undefined

@@ -16,8 +16,9 @@ import { interceptedAround } from '../../rpc/caller/intercept-sent.ts'
 import { raiseAtCallSite } from '../../rpc/caller/pending-call.ts'
 import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { MAX_CALL_ATTEMPTS } from '../../rpc/caller/retry.ts'
-import { takeArguments } from '../../rpc/caller/take-arguments.ts'
+import { encodeIfSmall, takeArguments } from '../../rpc/caller/take-arguments.ts'
 import { isPerCallError } from '../../rpc/codec/call-site.ts'
+import { isPlain } from '../../rpc/codec/transferable.ts'
 import { mayIntercept } from '../../rpc/functions/intercept.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import type { PoolStats } from '../../telemetry/pattern-stats.ts'
@@ -111,7 +112,8 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
    * @param continuesMap `maxQueue` refuses only the first task of a map
    */
   submit(task: PoolTask, continuesMap = false): Promise<unknown> {
-    return takeArguments(task.args, (values) => {
+    task.encoded = task.args.every(isPlain) ? undefined : encodeIfSmall(task.args)
+    return takeArguments(task.encoded === undefined ? task.args : [], (values) => {
       task.args = values
       return this.#enqueue(task, continuesMap)
     })

@@ -151,7 +151,8 @@ export class WorkerCall implements TaskHolder, SendObserver {
       this.#recallTimer = setTimeout(() => this.recall(), POOL_RECALL_MS)
       return await ask(portal, BATCH, this.#batch)
     }
-    const { functionId, args, onStream } = this.tasks[0]!
+    const { functionId, encoded, onStream } = this.tasks[0]!
+    const args = encoded === undefined ? this.tasks[0]!.args : (decode(encoded) as unknown[])
     this.armTimeout()
     if (mayIntercept()) sendObservers.set(this.scope, this)
     if (onStream === undefined) return [await portal.call(functionId, ...args)]

@@ -21,7 +21,7 @@ import type { Interceptor } from '../functions/intercept.ts'
 /** Recipients per broadcast message to a root. @limit Internal */
 // A larger tree needs several requests.
 export const MAX_RELAY_TARGETS = 1_024
-/** Broadcast messages in progress for one peer. More wait. @limit Calls */
+/** Broadcast messages in progress for one peer. More wait, or call each recipient directly if none ends for a second. @limit Calls */
 export const MAX_RELAYS_PER_PEER = 16
 /** Connections that broadcasts open at a time. More wait. @limit Internal */
 export const MAX_CONNECTING = 16

@@ -1,7 +1,7 @@
 import type { PendingCall } from './pending-call.ts'
 import { Fifo } from '../../node/async/fifo.ts'
 
-/** Calls and unopened streams that may always queue for one peer, whatever their size. @limit Calls */
+/** Calls and unopened streams that may queue for one peer, whatever their size. @limit Calls */
 export const MAX_CALLS_WAITING = 65_536
 /**
  * Further calls may queue until they take this much memory, which is about 1.3 million small ones. More throw, and the

@@ -1,7 +1,7 @@
 import type { Connection } from '@libp2p/interface'
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
-import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { ActorDied, type ActorRef, ActorTooSlow, Cancelled, LimitExceeded } from '../../node/errors/errors.ts'
 import { relayPeerOf } from '../../node/network/connections/multiaddrs.ts'
@@ -23,7 +23,7 @@ import { PING } from '../builtins.ts'
 import { MAX_CALLS_WAITING } from './call-queue.ts'
 import type { Callee } from '../callee/callee.ts'
 import type { TreeAuth } from '../wire/tree-auth.ts'
-import type { Lane } from './lane.ts'
+import { type Lane, OPEN_CALL_MS } from './lane.ts'
 import { Lanes, PreopenedWires } from './lanes.ts'
 import { actorEndedError, ExitReports } from './exit-reports.ts'
 import { openStream } from './open-stream.ts'
@@ -144,13 +144,12 @@ export class Caller {
   /**
    * Calls a function in several actors below a root, with one message to it.
    *
-   * @returns the outcomes in the order of the ids
+   * @returns the outcomes in the order of the ids, or undefined if open relays leave no room, so that nothing was sent
    */
-  async relay(root: Target, ids: readonly string[], call: RelayedCall): Promise<Outcome[]> {
+  async relay(root: Target, ids: readonly string[], call: RelayedCall): Promise<Outcome[] | undefined> {
     const scope = currentScope()
     const lane = await this.#laneThrottled(root, scope)
-    const turn = lane.relays.acquire(scope)
-    if (turn !== undefined) await turn
+    if (!(await acquireRelay(lane, scope))) return undefined
     try {
       // The lane may have been replaced during the wait.
       const request = await (
@@ -158,6 +157,7 @@ export class Caller {
       ).start(call.functionId, relayArguments(ids, call), 'relay', scope)
       return readOutcomes(await awaitOutcome(request, scope), ids.length)
     } finally {
+      lane.relayEndedAt = performance.now()
       lane.relays.release()
     }
   }
@@ -415,5 +415,22 @@ export class Caller {
     if (protocol === LANE_PROTOCOL) this.#callee.acceptLane(far, this.self.id)
     else this.#callee.acceptStream(far, this.self.id)
     return near
+  }
+}
+
+/** Waits for a turn to relay while other relays end. Returns false if they stay open, because they may wait for this one. */
+async function acquireRelay(lane: Lane, scope: CancelScope): Promise<boolean> {
+  const waiting = new CancelScope(scope)
+  const isMoving = (): boolean => performance.now() - lane.relayEndedAt < OPEN_CALL_MS
+  const timer = new LoopTimer(OPEN_CALL_MS, () => waiting.cancel('no relay has ended'), isMoving)
+  try {
+    await lane.relays.acquire(waiting)
+    return true
+  } catch (error) {
+    if (scope.cancelled || error !== waiting.reason) throw error
+    return false
+  } finally {
+    timer.stop()
+    waiting.close()
   }
 }

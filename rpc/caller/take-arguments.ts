@@ -1,6 +1,6 @@
 import { dependOn } from '../../node/scopes/open-work.ts'
 import { isPortal } from '../access/loans.ts'
-import { decode, encode } from '../codec/codec.ts'
+import { decode, encode, encodeIfTree, MAX_SHARED_BYTES } from '../codec/codec.ts'
 import { isObject, isPlain } from '../codec/transferable.ts'
 import { holdStreams, isStream } from '../streams/stream-sources.ts'
 import { transferableArguments } from './request.ts'
@@ -8,7 +8,7 @@ import { transferableArguments } from './request.ts'
 /** Items and fields of a call's arguments that are copied one by one. The codec copies the parts below them. */
 const MAX_WALKED = 256
 /** From this many bytes, calls share the copy of a part that has not changed between them. */
-export const SHARED_COPY_BYTES = 1_024
+const SHARED_COPY_BYTES = 1_024
 
 /** The latest copy of each large part, for as long as a call has it, and the bytes by which to compare that copy. */
 const latestCopies = new WeakMap<object, WeakRef<object>>()
@@ -59,6 +59,12 @@ export function copyArguments(args: readonly unknown[]): readonly unknown[] {
     checked === values ? copyTree(values, MAX_WALKED) : copyPart(checked, values.find(isObject))
   ) as unknown[]
   return args.map((arg, index) => (values[index] === null ? arg : copies[index]))
+}
+
+/** The cheapest copy for a call that waits: the encoding of its arguments. Undefined unless they are a small tree. */
+export function encodeIfSmall(args: readonly unknown[]): Uint8Array | undefined {
+  const tree = encodeIfTree(args, SHARED_COPY_BYTES)?.returnWriter(MAX_SHARED_BYTES)
+  return tree && Buffer.from(tree.bytes)
 }
 
 /** @param room the items and fields that may still be walked, which the children divide among them */

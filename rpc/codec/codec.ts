@@ -34,10 +34,10 @@ export function encodeInPlace(value: unknown, sharedBytes: number = MAX_SHARED_B
  * Does the work of `transferable()` and {@link encode} in one pass, with the same bytes. Returns undefined if the value
  * needs those two: if it is no tree, cannot be sent, or holds an error.
  */
-export function encodeIfTree(value: object): EncodedTree | undefined {
+export function encodeIfTree(value: object, maxBytes?: number): EncodedTree | undefined {
   const writer = idleWriter ?? new ValueWriter()
   idleWriter = undefined
-  const bytes = writer.writeIfTree(value)
+  const bytes = writer.writeIfTree(value, maxBytes)
   if (bytes !== undefined) return new EncodedTree(value, bytes, writer)
   if (writer.size <= MAX_SHARED_BYTES) idleWriter = writer
   return undefined

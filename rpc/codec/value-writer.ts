@@ -49,6 +49,7 @@ export class ValueWriter implements TreeSink {
   #bytes = Buffer.allocUnsafeSlow(FIRST_BYTES)
   #capacity = FIRST_BYTES
   #end = 0
+  #maxBytes = MAX_UNCHECKED_BYTES
   readonly #keySets = new KeySets()
 
   /** Returns a view of the writer's buffer, which the next call overwrites. */
@@ -59,9 +60,10 @@ export class ValueWriter implements TreeSink {
     return this.#bytes.subarray(0, this.#end)
   }
 
-  /** Like {@link write}, but checks the value meanwhile. Returns undefined if it needs `transferable()`. */
-  writeIfTree(value: object): Buffer | undefined {
+  /** Like {@link write}, but checks the value meanwhile. Returns undefined if it needs `transferable()`, or is too large. */
+  writeIfTree(value: object, maxBytes: number = MAX_UNCHECKED_BYTES): Buffer | undefined {
     this.#end = 0
+    this.#maxBytes = maxBytes
     const isTree = walkTree(value, this)
     this.#keySets.clear()
     return isTree ? this.#bytes.subarray(0, this.#end) : undefined
@@ -91,8 +93,9 @@ export class ValueWriter implements TreeSink {
     } else if (typeof value === 'string') this.#otherText(value)
     else if (typeof value === 'number') this.#end = writeNumber(bytes, at, value)
     else if (typeof value === 'boolean') bytes[this.#end++] = value ? 0xc3 : 0xc2
+    else if (ArrayBuffer.isView(value) && value.byteLength > this.#maxBytes) return false
     else this.#value(value)
-    return this.#end <= MAX_UNCHECKED_BYTES
+    return this.#end <= this.#maxBytes
   }
 
   beginArray(length: number): void {

@@ -40,7 +40,7 @@ beforeEach(resetStage)
 
 const call = (name: string, ...args: unknown[]): RelayedCall => ({ functionId: `stage#${name}`, args, timeoutMs: 0 })
 const relay = async (one: RelayedCall, ids: readonly string[] = below.map(({ id }) => id)): Promise<Outcome[]> =>
-  await within('the relay', caller.rpc.relay(root.target, ids, one))
+  (await within('the relay', caller.rpc.relay(root.target, ids, one)))!
 const made = async (actor: InProcessActor): Promise<number> => (await actor.portalTo(actor).stats()).made.started
 const served = async (actor: InProcessActor): Promise<number> => (await actor.portalTo(actor).stats()).served.started
 
