@@ -1,4 +1,6 @@
 import { describe, expect, test } from 'vitest'
+import { redirectLogs } from '../../../node/actor/log.ts'
+import { PING } from '../../../rpc/builtins.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { ActorDied, Cancelled, DeadlineExceeded, ProtocolError, RemoteActorError } from '../../../node/errors/errors.ts'
 import { MAX_CALLS_WAITING, MAX_WAITING_BYTES } from '../../../rpc/caller/call-queue.ts'
@@ -419,4 +421,24 @@ test('cancelActor and describe work over a lane', async () => {
 
 test.each(['', 'hi', '#hi', 'film#', 'film#hi#there'])('%j is not a function id', (id) => {
   expect(() => checkFunctionId(id)).toThrow("write 'namespace#name'")
+})
+
+test.each([
+  ['answers', /Pass currentSignal\(\)/, 3],
+  ['is silent', /^(?!.*currentSignal).*has not answered/, 1],
+])('the warning for cancelled calls names the cause if the peer %s', async (state, cause, warnings) => {
+  const lines: string[] = []
+  using _ = { [Symbol.dispose]: redirectLogs((line) => void lines.push(line)) }
+  const { lane, start, reply, sent } = open()
+  const scope = new CancelScope()
+  const calls = [await start(scope), await start(scope), await start(scope)]
+  const answerPings = setInterval(() => {
+    for (const [type, id, functionId] of sent())
+      if (state === 'answers' && type === CALL && functionId === PING.id) reply(RESULT, id, null)
+  }, 1)
+  for (const call of calls) call.cancel(new Cancelled('donny', 'enough'), false, 400)
+  await Promise.allSettled(calls.map(({ outcome }) => outcome))
+  clearInterval(answerPings)
+  lane.close()
+  expect(lines).toEqual(Array.from({ length: warnings }, () => expect.stringMatching(cause) as unknown))
 })
