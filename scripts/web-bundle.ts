@@ -22,6 +22,7 @@ const REPLACED = new Map([
   [join(root, 'node/actor/log.ts'), shim('absent')],
   [join(root, 'node/errors/error-source.ts'), shim('absent')],
   [join(root, 'node/history/history-writer.ts'), shim('absent')],
+  [join(root, 'node/network/libp2p-internals/warn-missing.ts'), shim('absent')],
   [join(root, 'node/scopes/holds.ts'), shim('holds')],
   [join(root, 'node/scopes/waits.ts'), shim('absent')],
   [join(root, 'node/system/early-gc.ts'), shim('absent')],
@@ -30,6 +31,7 @@ const REPLACED = new Map([
   [join(root, 'rpc/access/users.ts'), shim('absent')],
   [join(root, 'rpc/codec/record-walks.ts'), shim('absent')],
   [join(root, 'rpc/stats/stats.ts'), shim('stats')],
+  [join(root, 'rpc/wire/check-readable.ts'), shim('absent')],
 ])
 const GLOBALS = ['Buffer', 'Float16Array', 'process', 'setTimeout', 'clearTimeout', 'setImmediate', 'queueMicrotask']
 

@@ -1,5 +1,5 @@
 // libp2p's own handshake and multiplexer, without its node: the peer store and dial queue would not fit a page's size.
-import { generateKeyPair } from '@libp2p/crypto/keys'
+import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import type { Stream, StreamMuxer, Upgrader } from '@libp2p/interface'
 import { select } from '@libp2p/multistream-select'
 import { noise } from '@libp2p/noise'
@@ -40,7 +40,8 @@ const makeMuxers = dropLateFrames(yamux({ enableKeepAlive: false, maxInboundStre
 export function asGuest(invitation: GuestInvitation, name: string): Handshake {
   return async (socket, signal) => {
     await socket.opened
-    const privateKey = await generateKeyPair('Ed25519')
+    // `generateKeyPair` would bring the other types of keys into the bundle.
+    const privateKey = await generateKeyPairFromSeed('Ed25519', crypto.getRandomValues(new Uint8Array(32)))
     const peerId = peerIdFromPrivateKey(privateKey)
     const factory = makeMuxers()
     // Noise agrees on the multiplexer, and needs nothing else from an upgrader.

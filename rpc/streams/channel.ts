@@ -6,6 +6,7 @@ import { MAX_FIELDS_BYTES } from '../wire/call-frame.ts'
 import { MAX_WINDOW_BYTES, ReceiveWindow } from '../flow/receive-window.ts'
 import type { FlowLink } from '../flow/link.ts'
 import { SendGate } from '../flow/send-gate.ts'
+import { checkReadable } from '../wire/check-readable.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
 import { ItemReceiver } from './item-receiver.ts'
 import { ItemSender } from './item-sender.ts'
@@ -155,7 +156,7 @@ export class Channel implements CountedStream {
 
   started(value: unknown): void {
     const frame = [STARTED, transferable(value, 'started value')]
-    this.#frames.checkReadable(frame)
+    checkReadable(this.#frames, frame)
     this.#frames.send(frame)
   }
 

@@ -26,6 +26,12 @@ export function withUser(functionId: string): string {
   return functionId
 }
 
+/** A page has no records, which tell a peer's release. */
+export function checkReadable(): void {}
+
+/** A page's libp2p is bundled with it. */
+export function warnMissing(): void {}
+
 export function causeToSend(): undefined {}
 
 export function areaLog(): Console {
