@@ -1,6 +1,7 @@
 import { dependOn } from '../../node/scopes/open-work.ts'
 import { isPortal } from '../access/loans.ts'
 import { decode, encode, encodeIfTree, MAX_SHARED_BYTES } from '../codec/codec.ts'
+import { asCopy } from '../codec/temporal.ts'
 import { isObject, isPlain } from '../codec/transferable.ts'
 import { holdStreams, isStream } from '../streams/stream-sources.ts'
 import { transferableArguments } from './request.ts'
@@ -84,7 +85,7 @@ function copyPart(part: object, source: object = part): object {
   const bytes = isView ? bytesOf(part) : encode(part)
   const latest = latestCopies.get(source)?.deref()
   if (latest !== undefined && Buffer.compare(bytes, copiedBytes.get(latest)!) === 0) return latest
-  const copy = decode(isView ? encode(part) : bytes, true) as object
+  const copy = asCopy(() => decode(isView ? encode(part) : bytes, true)) as object
   if (bytes.byteLength < SHARED_COPY_BYTES) return copy
   latestCopies.set(source, new WeakRef(copy))
   copiedBytes.set(copy, ArrayBuffer.isView(copy) ? bytesOf(copy) : bytes)

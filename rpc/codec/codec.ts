@@ -1,6 +1,7 @@
 import { LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
 import { release } from '../../node/network/libp2p-internals/fast-path/release.ts'
 import type { HeapMeter } from './heap-budget.ts'
+import { asCopy } from './temporal.ts'
 import { transferable } from './transferable.ts'
 import { ValueReader } from './value-reader.ts'
 import { Encoded, ValueWriter } from './value-writer.ts'
@@ -68,7 +69,8 @@ export function releaseEncoded(bytes: Uint8Array): void {
 
 /** Copies a value as a call would. @throws InvalidArgument with the path to a part that cannot be sent */
 export function copyValue<T>(value: T, path: string): T {
-  return decode(encode(transferable(value, path))) as T
+  const bytes = encode(transferable(value, path))
+  return asCopy(() => decode(bytes)) as T
 }
 
 /**

@@ -35,12 +35,24 @@ function contentOf(name: string, value: { toString(): string }): Content {
   return [value.toString(), { seconds, milliseconds, microseconds, nanoseconds }]
 }
 
+let isCopying = false
+
+/** Decodes a copy that is sent on. A page without Temporal then keeps a polyfill's value in its encoded form. */
+export function asCopy(decode: () => unknown): unknown {
+  isCopying = true
+  try {
+    return decode()
+  } finally {
+    isCopying = false
+  }
+}
+
 /** Returns the Temporal value that an encoded error stands for, if any. A page without Temporal gets its text. */
 export function decodeTemporal(name: string, props: Record<string, unknown>): unknown {
   const type = Array.isArray(props[KEY]) ? TAG.exec(name)?.[1] : undefined
   if (type === undefined) return undefined
   const [text, fields] = props[KEY] as Content
-  if (!('Temporal' in globalThis)) return 'versions' in process ? undefined : text
+  if (!('Temporal' in globalThis)) return isCopying || 'versions' in process ? undefined : text
   try {
     // The instant must stay, even if the rules of its time zone have changed.
     const parsed = Temporal[type as 'ZonedDateTime'].from(text, { offset: 'use' })

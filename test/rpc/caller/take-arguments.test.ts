@@ -22,6 +22,7 @@ import {
   waitForActor,
 } from '../../../index.ts'
 import { copyArguments } from '../../../rpc/caller/take-arguments.ts'
+import { copyValue } from '../../../rpc/codec/codec.ts'
 import { openTestMesh, type TestActor } from '../../../testing/index.ts'
 import { named } from '../../../web/index.ts'
 import { openService } from '../../features/pages/support.ts'
@@ -311,4 +312,20 @@ describe('a large argument', () => {
     expect(weights).toBe(copy.weights)
     expect(copyArguments([1_000, model, model.weights])[1]).toBe(copy)
   })
+})
+
+test('the copy in a page without Temporal still sends a Temporal value', () => {
+  const args = [{ day: Temporal.PlainDate.from('2027-01-31') }]
+  using stack = new DisposableStack()
+  for (const [owner, key] of [
+    [globalThis, 'Temporal'],
+    [process, 'versions'],
+  ] as const) {
+    const property = Object.getOwnPropertyDescriptor(owner, key)!
+    stack.defer(() => Object.defineProperty(owner, key, property))
+    Reflect.deleteProperty(owner, key)
+  }
+  const copies = [copyArguments(args), copyValue(args, 'args')]
+  stack.dispose()
+  for (const [copy] of copyValue(copies, 'copies') as (typeof args)[]) expect(copy!.day.dayOfWeek).toBe(7)
 })
