@@ -40,30 +40,39 @@ export const CHECK_CALL = defineBuiltin({
   args: [['function', unchecked<string>()]],
 })
 
-const invocation = {
-  needs: needsOfInvoke,
-  args: [
-    ['function', functionId],
-    ['as', unchecked<string>()],
-    ['...args', unchecked<readonly unknown[]>()],
-  ],
-  result: returns<unknown>(),
-  runsUserCode: true,
-} as const
+// Spreading an object of shared fields would keep these two built-ins in the bundle for pages.
+const INVOKE_ARGS = [
+  ['function', functionId],
+  ['as', unchecked<string>()],
+  ['...args', unchecked<readonly unknown[]>()],
+] as const
 
 /**
  * Calls an exposed function and emits an `act` event.
  *
  * @needs `call` of that function
  */
-export const INVOKE = defineBuiltin({ name: 'call', ...invocation })
+export const INVOKE = defineBuiltin({
+  name: 'call',
+  needs: needsOfInvoke,
+  args: INVOKE_ARGS,
+  result: returns<unknown>(),
+  runsUserCode: true,
+})
 
 /**
  * The same as `call`, for a function that streams.
  *
  * @needs `call` of that function
  */
-export const INVOKE_STREAM = defineBuiltin({ name: 'stream', kind: 'stream', ...invocation })
+export const INVOKE_STREAM = defineBuiltin({
+  name: 'stream',
+  kind: 'stream',
+  needs: needsOfInvoke,
+  args: INVOKE_ARGS,
+  result: returns<unknown>(),
+  runsUserCode: true,
+})
 
 /** Whether this is a built-in through which `portal.invoke` calls an exposed function. */
 export function isInvoke(id: string): boolean {

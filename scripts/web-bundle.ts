@@ -27,10 +27,12 @@ const REPLACED = new Map([
   [join(root, 'node/scopes/waits.ts'), shim('absent')],
   [join(root, 'node/system/early-gc.ts'), shim('absent')],
   [join(root, 'node/system/heap-size.ts'), shim('absent')],
+  [join(root, 'node/system/release-floor.ts'), shim('absent')],
   [join(root, 'rpc/access/loans.ts'), shim('absent')],
   [join(root, 'rpc/access/users.ts'), shim('absent')],
   [join(root, 'rpc/codec/record-walks.ts'), shim('absent')],
   [join(root, 'rpc/stats/stats.ts'), shim('stats')],
+  [join(root, 'rpc/streams/destroyable.ts'), shim('absent')],
   [join(root, 'rpc/wire/check-readable.ts'), shim('absent')],
 ])
 const GLOBALS = ['Buffer', 'Float16Array', 'process', 'setTimeout', 'clearTimeout', 'setImmediate', 'queueMicrotask']
@@ -67,7 +69,7 @@ export async function writeWebBundle(to: string): Promise<void> {
     platform: 'browser',
     plugins: [forBrowsers, forSafari, packageList()],
     // A page calls only a few of the built-ins that its modules define.
-    treeshake: { manualPureFunctions: ['defineBuiltin', 'unchecked', 'returns'] },
+    treeshake: { manualPureFunctions: ['defineBuiltin', 'unchecked', 'returns', 'orElse'] },
     transform: {
       target: SAFARI,
       // The symbols that compilers use for `using` where a browser has none.

@@ -3,7 +3,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
-import { destroyable } from '../../rpc/streams/stream-sources.ts'
+import { destroyable } from '../../rpc/streams/destroyable.ts'
 
 /** Anything that `for await` can read. */
 export type Source<T> = Iterable<T | PromiseLike<T>> | AsyncIterable<T>

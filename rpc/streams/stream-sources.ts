@@ -1,9 +1,10 @@
-import { finished, PassThrough, Readable } from 'node:stream'
+import { Readable } from 'node:stream'
 import { types } from 'node:util'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { type Cancelled, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { MAX_STREAM_ARGUMENTS, type StreamArgument } from '../wire/protocol.ts'
+import { destroyable } from './destroyable.ts'
 import { StreamReader } from './stream-reader.ts'
 import { Subscriber } from './subscriber.ts'
 
@@ -110,18 +111,6 @@ export function holdStreams(args: readonly unknown[]): () => Promise<unknown> {
 export async function leaveAll(sources: readonly StreamSource[]): Promise<void> {
   // The call's own error says more than that of a clean-up.
   await Promise.allSettled(sources.map(async (source) => await waitAtMost(source.returnMs, source.leave())))
-}
-
-/**
- * Returns the stream to read and destroy in place of this one. To destroy a server's request would cut off the answer,
- * so its body is read through a pipe, and the rest is discarded when that closes.
- */
-export function destroyable(stream: Readable): Readable {
-  if (!('method' in stream && typeof stream.method === 'string')) return stream
-  const body = stream.pipe(new PassThrough({ objectMode: true, highWaterMark: 1 }))
-  finished(stream, (error) => error && body.destroy(error))
-  finished(body, () => stream.unpipe(body).resume())
-  return body
 }
 
 function sourceOf(stream: AsyncIterable<unknown>, index: number, scope: CancelScope): StreamSource {

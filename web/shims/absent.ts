@@ -3,9 +3,8 @@
 
 /** Used only with `instanceof`. */
 export class Readable {}
-export class PassThrough {}
 
-export function finished(): void {}
+export function destroyable(): void {}
 
 /** A page sends too few records to pay for the code that compiles their walks. */
 export class RecordWalks {
@@ -81,3 +80,6 @@ export function heapRoom(): number {
 export function isAscii(): boolean {
   return false
 }
+
+/** Only a lane to a member refuses an old release. */
+export function releaseTooOld(): void {}
