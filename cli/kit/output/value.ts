@@ -46,7 +46,8 @@ export function toPlain(value: unknown, convert: (value: unknown) => unknown, de
   if (value instanceof Map || value instanceof Set) return [...value].map(inner)
   if (ArrayBuffer.isView(value)) return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64')
   if (value instanceof ArrayBuffer) return Buffer.from(value).toString('base64')
-  if (value instanceof RegExp || value instanceof URL || isTemporal(value)) return String(value)
+  if (value instanceof RegExp || value instanceof URL) return String(value)
+  if (isTemporal(value)) return (value as Temporal.Instant).toString()
   if (value instanceof Error) {
     const { name, message, cause } = value
     const { code } = value as { code?: unknown }

@@ -26,7 +26,7 @@ const VALUES = [
 
 /** Equality alone would pass for any two values, because they have no fields. */
 function describeAll(values: unknown): unknown[] {
-  return (values as Record<string, unknown>[]).map((value) => [
+  return (values as (Record<string, unknown> & { toString(): string })[]).map((value) => [
     value.constructor,
     String(value),
     value['epochNanoseconds'],
