@@ -26,11 +26,12 @@ export interface Flow<Signals = AnySignals> {
    * succeeded, so that nothing outlives it.
    *
    * The copy has the result's data and the values of its getters, up to three getters deep. It lacks methods, promises,
-   * streams, iterators, fields that are not enumerable, and a client's internals. Using one throws `InvalidArgument`, which names the
-   * step. So does passing on a copy that lacks data, because that looked like a client or was too large. Of an object with a
-   * `toJSON`, only its JSON goes on to a caller or `flow.show`. An error's `toJSON` hides fields wherever a page may get it.
-   * A receiver gets an `InvalidArgument` in place of a stream, a promise or headers. A child or a restart gets an object's
-   * fields, and refuses one that stands for a text or a number: give it `String(amount)` for a Decimal.
+   * streams, iterators, fields that are not enumerable, and a client's internals. Using one throws `InvalidArgument`, which
+   * names the step. So does passing on a copy that lacks data, because that looked like a client or was too large. Of an
+   * object with a `toJSON`, only its JSON goes on to a caller or `flow.show`. An error's `toJSON` hides fields wherever a page
+   * may get it. A receiver gets an `InvalidArgument` in place of a stream, a promise or headers. A child or a restart gets an
+   * object's fields, and refuses one that stands for a text or a number: give it `String(amount)` for a Decimal. A call in a
+   * later step refuses the copy of an instance with methods, as it does the instance.
    *
    * Steps that overlap run together, up to 100 at a time, and none settles until all have ended. They then settle in the order
    * of their ends. Outside a `Promise.race` or `Promise.any`, a failure settles together with the steps that ended after it, and

@@ -3,7 +3,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isObject } from '../../node/errors/is-error.ts'
 import { COST, HeapMeter } from './heap-budget.ts'
 import { isTemporal } from './temporal.ts'
-import { describeInstance, describeUnsupported, InstanceRefused } from './unsupported-values.ts'
+import { describeInstance, describeStandIn, describeUnsupported, InstanceRefused } from './unsupported-values.ts'
 
 /** Empty slots in the sparse arrays of one value. @limit Values */
 // Holes are free to send but expensive to iterate.
@@ -139,7 +139,7 @@ class GraphBuilder {
 
   /** Returns the error that takes an instance's place, if any. @throws InstanceRefused */
   #checkClass(object: object): Error | undefined {
-    const why = this.#instances === 'flatten' ? undefined : describeInstance(object)
+    const why = this.#instances === 'flatten' ? undefined : (describeInstance(object) ?? describeStandIn(object))
     if (why === undefined) return undefined
     const refusal = new InstanceRefused(`${this.#path.show()} is ${why}`)
     if (this.#instances === 'refuse') throw refusal

@@ -3,11 +3,13 @@
 import { InvalidArgument, LimitExceeded } from '../../../node/errors/errors.ts'
 import { isError, isObject } from '../../../node/errors/is-error.ts'
 import { setOwn } from '../../../rpc/codec/set-own.ts'
+import { markStandIn } from '../../../rpc/codec/unsupported-values.ts'
 import { findOldClients } from './old-clients.ts'
 import {
   Copier,
   type Extra,
   HIDDEN,
+  isCollection,
   isPlainData,
   ITERATOR,
   LIKE_CLIENT,
@@ -70,6 +72,7 @@ export function restoreExtras(extras: readonly Extra[], step: string, outcome: u
       const lost = (keys.length > 0 ? keys : ['toJSON']).map((key) => ({ key, error: () => errorOf(key), isNeeded }))
       addTo(losses, owners.length > 0 ? owners : [...partsOf(outcome)].filter((part) => !isError(part)), lost)
     } else if (kind === 'getter') addTo(getterNames, owners, names)
+    if (isNeeded || (kind !== 'lack' && keys.length > 0)) refuseInCalls(owners, step, keys[0])
     const list =
       kind === 'Headers' || kind === 'URLSearchParams' ? new globalThis[kind](value as [string, string][]) : undefined
     if (list !== undefined) restoredLists.add(owners[0]!)
@@ -96,6 +99,12 @@ export function restoreExtras(extras: readonly Extra[], step: string, outcome: u
     }
   }
   for (const [, [model], , json] of extras.filter(isJson)) jsonForms.set(model!, jsonForm(model!, json))
+}
+
+/** A call or a state would get only the fields of such a copy, as it would of the instance. */
+function refuseInCalls(owners: readonly object[], step: string, member: string | symbol = 'toJSON'): void {
+  const why = `from the step '${step}', and would be sent or stored without members such as ${String(member)}: pass plain data, such as value.toJSON(), String(value) or an object literal`
+  for (const owner of owners) if (!isError(owner) && !isCollection(owner)) markStandIn(owner, why)
 }
 
 function addTo<T>(lists: WeakMap<object, readonly T[]>, owners: object[], items: T[]): void {

@@ -3,7 +3,7 @@ import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { isError, isObject } from '../../../node/errors/is-error.ts'
 import { mapErrors } from '../../../rpc/codec/error-codec.ts'
 import { setOwn } from '../../../rpc/codec/set-own.ts'
-import { describeInstance, InstanceRefused } from '../../../rpc/codec/unsupported-values.ts'
+import { describeInstance, describeStandIn, InstanceRefused } from '../../../rpc/codec/unsupported-values.ts'
 import { membersOf } from './is-client.ts'
 import { emptyLike, hiddenFields, isCollection, isContainer, partsOf } from './result-copier.ts'
 import { getterNames, hiddenNames, losses, namesOf, restoredLists } from './step-result.ts'
@@ -81,7 +81,8 @@ function needsMethods(part: object): boolean {
 }
 
 function needsCopy(part: object): boolean {
-  return 'toJSON' in part || [getterNames, losses, hiddenNames, restoredLists].some((known) => known.has(part))
+  if ('toJSON' in part || describeStandIn(part) !== undefined) return true
+  return [getterNames, losses, hiddenNames, restoredLists].some((known) => known.has(part))
 }
 
 function jsonOf(part: object): unknown {

@@ -86,10 +86,16 @@ test.each<[string, () => unknown]>([
   ['shared memory', () => new Uint8Array(new SharedArrayBuffer(8))],
   ['too many holes', () => ({ list: Object.assign([], { length: 2_000_000 }) })],
   ['a response', () => new Response('text')],
-])('a result with %s is safe to await, log, spread, stringify and send', async (_, make) => {
-  const value = await Promise.resolve(stored(make()))
-  expect(() => [inspect(value), { ...(value as object) }, JSON.stringify(value), copyValue(value, 'it')]).not.toThrow()
-})
+])(
+  'a result with %s is safe to await, log, spread and stringify, and is sent unless it has lost members',
+  async (what, make) => {
+    const value = await Promise.resolve(stored(make()))
+    expect(() => [inspect(value), { ...(value as object) }, JSON.stringify(value)]).not.toThrow()
+    const isSent = ['a function', 'promises', 'conversions that throw', 'proxies', 'too many holes'].includes(what)
+    const outcome = await Promise.try(copyValue, value, 'it').then(() => 'sent', String)
+    expect(outcome).toMatch(isSent ? /^sent$/ : /is from the step 'ask'/)
+  },
+)
 
 test("a getter's value is there, or reading it names the step and the cure", () => {
   const answer = stored(new Map([[1, [new Answer()]]])).get(1)![0]!

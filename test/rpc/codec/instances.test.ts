@@ -155,6 +155,23 @@ describe('a workflow', () => {
     expect(results).toEqual([0, 1].map(() => [500, 7, 1, 500]))
   })
 
+  test("refuses a step's instance or iterator in a later step's message, and takes its data", async () => {
+    const [outcomes] = await runAndReplay(async (flow) => {
+      const loaded = await flow.step('load', () => ({ price: new Money(), user: new User(), rows: [1].values() }))
+      const { price, user, rows } = loaded
+      const point = await flow.step('locate', () => new Point())
+      const publish = (message: unknown) =>
+        topic('orders')
+          .publish({ message })
+          .then(() => 'sent', String)
+      return await flow.step('tell', () =>
+        Promise.all([price, user, rows, price.cents, user.toJSON(), point].map(publish)),
+      )
+    })
+    const refusal = expect.stringMatching(/message is from the step 'load'.*pass plain data/) as string
+    expect(outcomes).toEqual([refusal, refusal, refusal, 'sent', 'sent', 'sent'])
+  })
+
   const ITERABLES: Record<string, () => unknown> = {
     iterator: () => [1, 2].values().filter(Boolean),
     generator: function* () {
