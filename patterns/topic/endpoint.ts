@@ -1,8 +1,11 @@
+import type { CoreState } from '../../discovery/core/state/state.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { transferable } from '../../rpc/codec/transferable.ts'
 import type { Subscription } from '../../rpc/streams/fan-out.ts'
+import { checkReadable } from '../../rpc/wire/check-readable.ts'
 import { type Batch, type Messages, splitBatch } from './batch.ts'
 import { ChildRouter } from './child-router.ts'
 import { receiveDeliveries, TOPIC_PROTOCOL } from './delivery-stream.ts'
@@ -24,6 +27,7 @@ const MAX_RELAYED_SUBSCRIPTIONS = 65_536
 export class Endpoint {
   readonly router: Router
   readonly #self: string
+  readonly #mesh: CoreState
   readonly #actorScope: CancelScope
   readonly #scope: CancelScope
   readonly #topics: LocalTopics
@@ -33,6 +37,7 @@ export class Endpoint {
   /** @param scope the scope of background work, which is cancelled after the actor's clean-up */
   constructor(runtime: ActorRuntime, scope: CancelScope) {
     this.#self = runtime.self.id
+    this.#mesh = runtime.discovery.state
     this.#actorScope = runtime.scope
     this.#scope = scope
     this.#topics = new LocalTopics(runtime.patterns)
@@ -55,6 +60,7 @@ export class Endpoint {
 
   /** Returns a promise if the publisher has to wait. */
   publish(name: string, message: unknown): Promise<void> | undefined {
+    this.#checkReadable(message)
     const room = this.#outbox.add(name, message)
     this.#topics.get(name).published += 1
     // The flush at exit may be over already.
@@ -125,6 +131,14 @@ export class Endpoint {
     } finally {
       await subscription.return()
     }
+  }
+
+  /** A publisher does not know the subscribers, so any root of the last release counts as one. */
+  #checkReadable(message: unknown): void {
+    const { election, registry } = this.#mesh
+    if (election.olderRoots.size === 0) return
+    const id = election.olderRoots.values().next().value!
+    checkReadable({ olderPeer: { name: registry.get(id)?.name ?? id, id } }, transferable(message, 'message'))
   }
 
   async #flushLate(): Promise<void> {

@@ -5,8 +5,8 @@ import { Encoded } from '../codec/value-writer.ts'
 import type { FrameStream } from './frame-stream.ts'
 
 /** @param value transferable or `Encoded` @throws GreenroomError `RELEASE_TOO_OLD` if the peer cannot read it */
-export function checkReadable(frames: FrameStream, value: unknown): void {
-  const peer = typeof value === 'object' ? frames.olderPeer : undefined
+export function checkReadable(receiver: Pick<FrameStream, 'olderPeer'>, value: unknown): void {
+  const peer = typeof value === 'object' ? receiver.olderPeer : undefined
   if (peer === undefined) return
   const { buffer, byteOffset, byteLength } = value instanceof Encoded ? value.bytes : encodeInPlace(value)
   if (!showsTemporal(Buffer.from(buffer, byteOffset, byteLength).toString('latin1'))) return

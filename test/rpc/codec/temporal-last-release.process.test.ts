@@ -47,12 +47,17 @@ test(
       expect(error).toMatchObject({ code: 'EARLY', details: { field: 'arrival' } })
       expect(day().equals(error.details.earliest)).toBe(true)
 
-      for (const message of [day(), 'next']) await topic('bookings').publish(message)
-      expect((await messages.next()).value).toMatch(/^Temporal.PlainDate: needs a newer greenroom/)
+      expect(await failureOf(topic('bookings').publish({ day: day() }))).toMatchObject(TOO_OLD)
+      await topic('bookings').publish('next')
       expect((await messages.next()).value).toBe('next')
       await messages.return?.()
       program.kill('SIGTERM')
       await program.waitForExit()
+      await eventually('it may publish', () =>
+        topic('bookings')
+          .publish(day())
+          .then(() => true),
+      )
     }
     await run(main, { ...MESH, modules: [bookings] })
   },
