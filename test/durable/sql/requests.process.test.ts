@@ -56,6 +56,21 @@ test('a run starts if and only if its request commits, at each isolation level a
   expect([begun.length, await requests()]).toEqual([3, 0])
 })
 
+test("a transaction's start and signal send their values as they were", async () => {
+  const job = declare('job', async (flow, first: number[]) => [first, await flow.receive('next')])
+  const { act, client } = await serveApplication(postgres(), [job])
+  const run = job.get('1').with({ transaction: client })
+  const list = [1]
+  await act(async () => {
+    await transact(client, async () => {
+      const requests = [run.start(list), run.signal('next', list)]
+      list.length = 0
+      await Promise.all(requests)
+    })
+    expect(await job.get('1').result()).toEqual([[1], [1]])
+  })
+})
+
 test('an open transaction delays no request to the same run, and is not missed when it commits last', async () => {
   const { job, begun } = declareEcho()
   const { act, client, url } = await serveApplication(postgres(), [job])
