@@ -6,7 +6,7 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { Channel } from './channel.ts'
 import { encodeFailure } from '../codec/error-codec.ts'
 import { PART_FIRST_ARGUMENT, type StreamArgument } from '../wire/protocol.ts'
-import { isStream, leaveAll, type StreamSource, takeSources } from './stream-sources.ts'
+import { isStream, leaveAll, noteFailed, type StreamSource, takeSources } from './stream-sources.ts'
 import type { Wire } from '../wire/wire.ts'
 
 /** A started call, with or without streaming arguments. */
@@ -54,9 +54,12 @@ export async function startCall(args: readonly unknown[], how: CallStart): Promi
       values,
       sources.map(({ index, shape }) => [index, shape]),
     )
-    return new CallWithSources(call, sources, how)
+    const running = new CallWithSources(call, sources, how)
+    running.outcome.catch(() => noteFailed(args))
+    return running
   } catch (error) {
     await leaveAll(sources)
+    noteFailed(args)
     throw error
   }
 }
@@ -76,7 +79,6 @@ class CallWithSources implements RunningCall {
       (source) => new ArgumentPump(source, call.id, how, () => this.#call.cancel(this.#cut, true)),
     )
     this.outcome = this.#settle()
-    this.outcome.catch(() => {})
   }
 
   cancel(reason: Cancelled, cut?: boolean, ackMs?: number): void {

@@ -53,7 +53,7 @@ export function isStream(argument: unknown): argument is AsyncIterable<unknown> 
  *
  * @param scope the call's scope
  * @throws LimitExceeded above {@link MAX_STREAM_ARGUMENTS} streams
- * @throws InvalidArgument if a `ReadableStream` is locked, or an earlier call has closed a stream unread
+ * @throws InvalidArgument if a `ReadableStream` is locked, or an earlier call has failed and closed a stream
  */
 export function takeSources(
   args: readonly unknown[],
@@ -67,8 +67,8 @@ export function takeSources(
     )
   const locked = args.findIndex((arg) => arg instanceof ReadableStream && arg.locked)
   if (locked >= 0) throw new InvalidArgument(`args[${locked}] is a ReadableStream that is locked to another reader`)
-  // A closed generator or request would read as empty.
-  const closed = args.findIndex((arg) => closedUnread.has(arg as object))
+  // A closed generator or request would read as empty, or without its start.
+  const closed = args.findIndex((arg) => closedByFailure.has(arg as object))
   if (closed >= 0)
     throw new InvalidArgument(`args[${closed}] was closed when an earlier call failed: open a new stream`)
   const values: unknown[] = []
@@ -82,7 +82,7 @@ export function takeSources(
 
 /** How many calls hold a stream that none has opened yet. An opened one has `Infinity`, because its readers close it. */
 const holders = new WeakMap<object, number>()
-const closedUnread = new WeakSet<object>()
+const closedByFailure = new WeakSet<object>()
 
 /**
  * Holds the streams among a call's arguments. The returned function releases them, closes each that no call holds or has
@@ -98,13 +98,21 @@ export function holdStreams(args: readonly unknown[]): () => Promise<unknown> {
   const release = async (stream: AsyncIterable<unknown>): Promise<void> => {
     holders.set(stream, holders.get(stream)! - 1)
     if (holders.get(stream) !== 0) return
-    const source = sourceOf(stream, 0, currentScope())
-    // A web stream stays locked, and any other iterable gives the next call a new iterator.
-    if ('next' in stream || stream instanceof Readable) closedUnread.add(stream)
-    await leaveAll([source])
+    const closing = leaveAll([sourceOf(stream, 0, currentScope())])
+    noteFailed([stream])
+    await closing
   }
   // A stream that cannot be opened, such as a locked one, has already failed the call.
   return async () => await Promise.allSettled(streams.map(release))
+}
+
+/** Keeps later calls from taking the streams that a failed call has closed. */
+export function noteFailed(args: readonly unknown[]): void {
+  for (const stream of args.filter(isStream)) {
+    // A web stream stays locked, and any other iterable gives the next call a new iterator.
+    const isReadOnce = 'return' in stream || stream instanceof Readable
+    if (isReadOnce && !shared.has(stream as Readable)) closedByFailure.add(stream)
+  }
 }
 
 /** Closes the sources of a call that did not start, and waits a bounded time for their clean-up. */
