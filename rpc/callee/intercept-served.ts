@@ -23,7 +23,7 @@ export function interceptServed(
     const around: Around = (perform) =>
       runInterceptors(
         interceptors,
-        { ...served, args: served.kind === 'context' ? args.slice(1) : args, meta },
+        { ...served, args: args.slice(served.kind === 'context' ? 1 : 0), meta },
         async () => {
           // The caller may have given up while an interceptor waited.
           currentScope().throwIfCancelled()

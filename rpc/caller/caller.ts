@@ -164,9 +164,9 @@ export class Caller {
 
   /** Calls one target of a broadcast, with a limit on concurrent dials. */
   async callThrottled(target: Target, { functionId, args, timeoutMs, interceptors }: RelayedCall): Promise<unknown> {
-    const send = async (scope: CancelScope): Promise<unknown> => {
+    const send = async (scope: CancelScope, values = args): Promise<unknown> => {
       await this.#laneThrottled(target, scope)
-      return await this.call(target, functionId, args, scope)
+      return await this.call(target, functionId, values, scope)
     }
     return await failAfterUnlessZero(timeoutMs, async () => {
       if (interceptors === undefined) return await send(currentScope())

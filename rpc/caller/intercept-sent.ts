@@ -9,6 +9,7 @@ import { NO_OPTIONS } from './call-options.ts'
 import { CallScope } from './call-scope.ts'
 import { awaitOutcome } from './pending-call.ts'
 import { wasRefused } from './refusals.ts'
+import { copyUnshared } from './take-arguments.ts'
 
 /** Calls that `send` interceptors make for each other's calls, nested. One more throws. @limit Calls */
 const MAX_INTERCEPTOR_DEPTH = 8
@@ -48,10 +49,21 @@ class InterceptorScope extends CancelScope {
 export async function interceptSent(
   call: SentCall,
   scope: CancelScope,
-  send: (request: CallScope) => Promise<unknown>,
+  send: (request: CallScope, args: readonly unknown[]) => Promise<unknown>,
 ): Promise<unknown> {
   const { interceptors, functionId, kind, args, peer } = call
-  const seen = { functionId, kind, args, peer: { name: peer.name, id: peer.id }, meta: {} }
+  let ownArgs: readonly unknown[] | undefined
+  const seen = {
+    functionId,
+    kind,
+    // Calls share the copy of a large argument, and an interceptor that reads it may also change it.
+    get args(): readonly unknown[] {
+      ownArgs ??= copyUnshared(args)
+      return ownArgs
+    },
+    peer: { name: peer.name, id: peer.id },
+    meta: {},
+  }
   const own = new InterceptorScope(scope)
   own.observer = scope instanceof CallScope ? sendObservers.get(scope.opener) : undefined
   own.observer?.onIntercepted()
@@ -61,7 +73,7 @@ export async function interceptSent(
     own.request = openRequest(seen, scope)
     own.observer?.onSent(own.request)
     try {
-      return await send(own.request)
+      return await send(own.request, ownArgs ?? args)
     } catch (raw) {
       failure = { raw, shown: explainCancel(raw, scope) }
       throw failure.shown
@@ -97,11 +109,11 @@ export async function interceptSent(
 export async function interceptOpening<Opened extends { readonly call: RunningCall }>(
   sent: SentCall,
   scope: CancelScope,
-  open: (request: CallScope) => Promise<Opened>,
+  open: (request: CallScope, args: readonly unknown[]) => Promise<Opened>,
 ): Promise<Opened> {
   const opening = Promise.withResolvers<Opened>()
-  const outcome = interceptSent(sent, scope, async (request) => {
-    const opened = await open(request)
+  const outcome = interceptSent(sent, scope, async (request, args) => {
+    const opened = await open(request, args)
     opening.resolve(opened)
     return await awaitOutcome(opened.call, request)
   })

@@ -1,6 +1,6 @@
 import { dependOn } from '../../node/scopes/open-work.ts'
 import { isPortal } from '../access/loans.ts'
-import { decode, encode, encodeIfTree, MAX_SHARED_BYTES } from '../codec/codec.ts'
+import { copyValue, decode, encode, encodeIfTree, MAX_SHARED_BYTES } from '../codec/codec.ts'
 import { asCopy } from '../codec/temporal.ts'
 import { isObject, isPlain } from '../codec/transferable.ts'
 import { holdStreams, isStream } from '../streams/stream-sources.ts'
@@ -8,6 +8,8 @@ import { transferableArguments } from './request.ts'
 
 /** Items and fields of a call's arguments that are copied one by one. The codec copies the parts below them. */
 const MAX_WALKED = 256
+/** A longer array is one part. Its items alone could each be too small to share. */
+const MAX_WALKED_LENGTH = 16
 /** From this many bytes, calls share the copy of a part that has not changed between them. */
 const SHARED_COPY_BYTES = 1_024
 
@@ -53,13 +55,22 @@ export function closeStreams(args: readonly unknown[]): void {
 /** Copies all but streams and portals. @throws InvalidArgument with the path to a value that cannot be sent */
 export function copyArguments(args: readonly unknown[]): readonly unknown[] {
   if (args.every(isPlain)) return args
-  const values = args.map((arg) => (isPlain(arg) || isStream(arg) || isPortal(arg) ? null : arg))
+  const values = args.map(nullUnlessCopied)
   const checked = transferableArguments(values)
   // A graph's parts may refer to each other, so it is copied as one.
   const copies = (
     checked === values ? copyTree(values, MAX_WALKED) : copyPart(checked, values.find(isObject))
   ) as unknown[]
   return args.map((arg, index) => (values[index] === null ? arg : copies[index]))
+}
+
+/** Like {@link copyArguments}, but no other call has a part of the result. */
+export function copyUnshared(args: readonly unknown[]): readonly unknown[] {
+  return copyValue(args.map(nullUnlessCopied), 'args').map((copy, index) => copy ?? args[index])
+}
+
+function nullUnlessCopied(arg: unknown): unknown {
+  return isPlain(arg) || isStream(arg) || isPortal(arg) ? null : arg
 }
 
 /** The cheapest copy for a call that waits: the encoding of its arguments. Undefined unless they are a small tree. */
@@ -71,7 +82,8 @@ export function encodeIfSmall(args: readonly unknown[]): Uint8Array | undefined 
 /** @param room the items and fields that may still be walked, which the children divide among them */
 function copyTree(value: unknown, room: number): unknown {
   if (!isObject(value)) return value
-  if (Array.isArray(value) && value.length <= room) return value.map((item) => copyTree(item, room / value.length))
+  if (Array.isArray(value) && value.length <= Math.min(room, MAX_WALKED_LENGTH))
+    return value.map((item) => copyTree(item, room / value.length))
   const keys = Object.getPrototypeOf(value) === Object.prototype ? Object.keys(value) : undefined
   if (keys === undefined || keys.length > room) return copyPart(value)
   const copy: Record<string, unknown> = { ...value }

@@ -19,8 +19,12 @@ export function runInterceptors(
 ): Promise<unknown> {
   // An assignment to another field would have no effect, so it throws.
   const call = Object.freeze({
-    ...given,
-    args: Object.freeze([...given.args]),
+    functionId: given.functionId,
+    kind: given.kind,
+    peer: given.peer,
+    get args(): readonly unknown[] {
+      return Object.freeze(given.args)
+    },
     get meta(): CallMeta {
       return given.meta
     },

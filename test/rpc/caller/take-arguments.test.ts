@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
 import { Agent, createServer, type IncomingMessage, request, type ServerResponse } from 'node:http'
+import { connect, createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { Readable } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
@@ -269,6 +270,37 @@ test('a refused call leaves a stream to the call that waits with it, and a close
   })
 })
 
+test('a stream that a failed call has begun to read is not sent again without its start', async () => {
+  await onStage(async ({ portal, stack }) => {
+    const { incoming, expectAnswer } = await beginUpload(stack)
+    async function* oneChunk(): AsyncGenerator<Uint8Array> {
+      yield Buffer.alloc(1)
+    }
+    for (const chunks of [oneChunk(), Readable.from(oneChunk()), incoming]) {
+      await expect(portal.run(receive, 1, chunks)).rejects.toThrow('too large')
+      await expect(portal.run(receive, 1, chunks)).rejects.toThrow('args[1] was closed')
+    }
+    await expectAnswer()
+    const repeatable = { [Symbol.asyncIterator]: oneChunk }
+    for (let i = 0; i < 2; i++) await expect(portal.run(receive, 1, repeatable)).rejects.toThrow('too large')
+  })
+})
+
+test('a stream of an HTTP/2 server can be answered after a call has left it', async () => {
+  await onStage(async ({ portal, stack }) => {
+    const server = stack.use(createHttp2Server())
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const client = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+    stack.defer(() => client.destroy())
+    const sent = client.request({ ':method': 'PUT' })
+    sent.write('start')
+    const [incoming] = (await once(server, 'stream')) as [ServerHttp2Stream]
+    await expect(portal.run(receive, 1, incoming)).rejects.toThrow('too large')
+    incoming.respond({ ':status': 413 }, { endStream: true })
+    expect((await once(sent, 'response'))[0]).toMatchObject({ ':status': 413 })
+  })
+})
+
 test('an operator that leaves a request lets it be answered', async () => {
   await using stack = new AsyncDisposableStack()
   const { incoming, expectAnswer } = await beginUpload(stack)
@@ -292,6 +324,7 @@ describe('a large argument', () => {
   const parts: [string, object, (part: never) => unknown][] = [
     ['bytes', Buffer.alloc(2_000), (bytes: Buffer) => bytes.fill(1, bytes.length - 1)],
     ['a list', numbers(), (list: number[]) => list.push(1)],
+    ['a matrix', Array.from({ length: 20 }, () => numbers().slice(0, 100)), (rows: number[][]) => rows[0]!.push(1)],
     ['a map', new Map(numbers().entries()), (map: Map<number, number>) => map.delete(0) && map.set(0, 0)],
   ]
 
@@ -305,6 +338,24 @@ describe('a large argument', () => {
     expect(copy(2)).not.toBe(before)
     expect([...(copy(2) as unknown[])]).toEqual([...(part as unknown[])])
   })
+
+  test.each(['a portal', "a portal's stream", 'a service', 'a pool', 'a broadcast'])(
+    'has no change that an interceptor made for another call: %s',
+    async (way) => {
+      await onStage(async (stage) => {
+        const send = await { ...TAKE_STREAMS, ...REFUSE_STREAMS }[way]!(stage)
+        using _ = intercept({
+          send: (call, next) => {
+            if (call.functionId.startsWith('receiver#')) (call.args[0] as unknown[]).push('stamp')
+            return next()
+          },
+        })
+        const list = numbers()
+        const stamped = [...list, 'stamp']
+        expect(await Promise.all([send(list), send(list)])).toEqual([stamped, stamped])
+      })
+    },
+  )
 
   test('is also copied once if it is an instance, and keeps references between arguments', () => {
     const model = new Model()
