@@ -46,8 +46,7 @@ import { because } from '../../node/history/causes.ts'
 import { forwardedTasks, mayIntercept } from '../functions/intercept.ts'
 import { readMeta } from '../wire/call-meta.ts'
 
-/** Calls that an actor runs for one peer at a time. More throw. @limit Protocol */
-// A caller keeps below this by itself: see MAX_OPEN_CALLS.
+/** Calls that an actor runs for one peer at a time. More throw, but greenroom's callers wait before that. @limit Calls */
 export const MAX_TASKS_PER_PEER = 8_192
 
 interface WaitingTask {
