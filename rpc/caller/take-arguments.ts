@@ -8,8 +8,8 @@ import { transferableArguments } from './request.ts'
 
 /** Items and fields of a call's arguments that are copied one by one. The codec copies the parts below them. */
 const MAX_WALKED = 256
-/** A longer array is one part. Its items alone could each be too small to share. */
-const MAX_WALKED_LENGTH = 16
+/** An array with an object at this index is taken for a table, and is one part: its rows may be too small to share. */
+const TABLE_INDEX = 16
 /** From this many bytes, calls share the copy of a part that has not changed between them. */
 const SHARED_COPY_BYTES = 1_024
 
@@ -82,7 +82,7 @@ export function encodeIfSmall(args: readonly unknown[]): Uint8Array | undefined 
 /** @param room the items and fields that may still be walked, which the children divide among them */
 function copyTree(value: unknown, room: number): unknown {
   if (!isObject(value)) return value
-  if (Array.isArray(value) && value.length <= Math.min(room, MAX_WALKED_LENGTH))
+  if (Array.isArray(value) && value.length <= room && !isObject(value[TABLE_INDEX]))
     return value.map((item) => copyTree(item, room / value.length))
   const keys = Object.getPrototypeOf(value) === Object.prototype ? Object.keys(value) : undefined
   if (keys === undefined || keys.length > room) return copyPart(value)
