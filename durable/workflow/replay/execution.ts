@@ -2,6 +2,7 @@
 import { describeError } from '../../../node/errors/errors.ts'
 import { isAnyCancellationError } from '../../../node/scopes/cancellation-errors.ts'
 import { checkBody } from '../../../node/scopes/timeouts.ts'
+import { copyValue } from '../../../rpc/codec/codec.ts'
 import { InstanceRefused } from '../../../rpc/codec/unsupported-values.ts'
 import type { Flow, FlowNursery, FlowNurseryOptions, ReceiveOptions } from '../../kind/flow-types.ts'
 import type { Kind } from '../../kind/kind.ts'
@@ -213,7 +214,9 @@ export class Execution {
     return { value: block.conclude(joined, this.#journal.takeChildren(id)) }
   }
 
-  async #call(...[name, workflow, ...args]: Parameters<FlowNursery['start']>): Promise<unknown> {
+  async #call(...[name, workflow, ...given]: Parameters<FlowNursery['start']>): Promise<unknown> {
+    // The code may change its arguments while the nursery opens.
+    const args = copyIfWhole(given)
     const result = await this.#nursery(name, (nursery) => nursery.start(name, workflow, ...args), {})
     return result.isAdded === true ? result.value : (valueOf(result) as Record<string, unknown>)[name]
   }
@@ -301,4 +304,14 @@ function outcomeOf(work: Promise<unknown>): Promise<Outcome> {
 function handled<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => {})
   return promise
+}
+
+function copyIfWhole(args: unknown[]): unknown[] {
+  try {
+    checkWhole(args, 'args')
+    return copyValue(toSend(args, 'run'), 'args')
+  } catch {
+    // The child's start refuses them, at its place in the run's history.
+    return args
+  }
 }

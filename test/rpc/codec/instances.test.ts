@@ -142,6 +142,19 @@ describe('a workflow', () => {
     },
   )
 
+  test('gives a child its arguments as they were at the call', async () => {
+    const mirror = declare('mirror', (_flow, value: { n: number }) => value.n)
+    const parent = declare('parent', async (flow) => {
+      const value = { n: 1 }
+      const answer = flow.call('child', mirror, value)
+      value.n = 2
+      return await answer
+    })
+    const { act } = await serve([parent, mirror])
+    await act(() => parent.get('1').start())
+    expect(await act(() => parent.get('1').result())).toBe(1)
+  })
+
   test("keeps a step's instances by the rule of steps", async () => {
     const results = await runAndReplay(async (flow) => {
       const { price, at } = await flow.step('load', () => ({ price: new Money(), at: new ZonedDate(7) }))
