@@ -4,7 +4,7 @@ import { TransientMap } from '../../node/async/transient-map.ts'
 /** Unanswered calls to one peer. More calls queue in order, unless most of these stay open. @limit Internal */
 export const MAX_CALLS_IN_FLIGHT = 4_096
 /**
- * Calls that stay open in one peer, such as long polls. More wait, and throw if none of those ends for 10 seconds. Up to
+ * Calls that stay open in one peer, such as long polls. More wait, and throw if none of those ends for 30 seconds. Up to
  * 1,000 calls of other functions pass them.
  * @limit Calls
  */

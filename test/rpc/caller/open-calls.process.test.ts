@@ -5,6 +5,7 @@ import { MAX_RELAYS_PER_PEER } from '../../../rpc/callee/broadcast-relay.ts'
 import { MAX_OPEN_CALLS } from '../../../rpc/caller/calls-in-flight.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
+import { deadline } from '../../support/headroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { announce, board, descend, poll, state } from '../fixtures/board.ts'
 
@@ -44,16 +45,20 @@ test('another function passes more polls than may be open, and those then end', 
   })
 })
 
-test('calls behind open ones are refused when none ends, and the open ones go on', async () => {
-  await withBoard(async (portal) => {
-    const open = many(MAX_OPEN_CALLS, () => portal.run(poll))
-    const behind = await Promise.allSettled(many(100, () => portal.run(poll, 'never sent')))
-    for (const outcome of behind) expect(outcome).toMatchObject({ reason: { limit: 'MAX_OPEN_CALLS' } })
-    expect(behind[0]).toMatchObject({ reason: expect.any(LimitExceeded) as unknown })
-    await portal.run(announce, 'open')
-    expect(new Set(await Promise.all(open))).toEqual(new Set(['open']))
-  })
-})
+test(
+  'calls behind open ones are refused when none ends, and the open ones go on',
+  { timeout: deadline(60_000) },
+  async () => {
+    await withBoard(async (portal) => {
+      const open = many(MAX_OPEN_CALLS, () => portal.run(poll))
+      const behind = await Promise.allSettled(many(100, () => portal.run(poll, 'never sent')))
+      for (const outcome of behind) expect(outcome).toMatchObject({ reason: { limit: 'MAX_OPEN_CALLS' } })
+      expect(behind[0]).toMatchObject({ reason: expect.any(LimitExceeded) as unknown })
+      await portal.run(announce, 'open')
+      expect(new Set(await Promise.all(open))).toEqual(new Set(['open']))
+    })
+  },
+)
 
 test('open broadcasts do not block the broadcast that wakes them', async () => {
   await using mesh = await openTestMesh()
