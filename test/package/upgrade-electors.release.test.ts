@@ -90,6 +90,8 @@ describe.skipIf(whyNoNetwork() !== undefined)('a rolling upgrade (needs root)', 
     using machines = startMachines(3)
     const hosts = new Hosts(machines, options)
     for (const host of machines.hosts) await hosts.start(host, 'old')
+    // In the last release, an arbiter that was elected before it knew another host hands over to nobody.
+    for (const host of machines.hosts) await hosts.untilElected(host, ({ committee }) => committee.length === 3)
     await hosts.untilWorking()
 
     for (const host of machines.hosts) {
