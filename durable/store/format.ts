@@ -3,6 +3,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import { decode, encodeInPlace } from '../../rpc/codec/codec.ts'
 import type { InstanceRule } from '../../rpc/codec/encode-graph.ts'
+import { withFieldsOfInstances } from '../../rpc/codec/error-codec.ts'
 import { showsTemporal, STORED_GUARD } from '../../rpc/codec/temporal.ts'
 import { MAX_VALUE_DEPTH, transferable } from '../../rpc/codec/transferable.ts'
 import type { FieldStore, Store, StoredReceipt, StoredRow, StoredTimer } from './store.ts'
@@ -120,7 +121,8 @@ export function existsAlready(
 
 /** Encodes a value as a string of one character for each byte, which is compact and quick to compare. */
 export function pack(value: unknown, what: string, instances?: InstanceRule): string {
-  const packed = packTree(transferable(value, what, MAX_VALUE_DEPTH, instances))
+  const tree = transferable(value, what, MAX_VALUE_DEPTH, instances)
+  const packed = instances === 'flatten' ? withFieldsOfInstances(() => packTree(tree)) : packTree(tree)
   return showsTemporal(packed) ? TEMPORAL_GUARD + packed : packed
 }
 

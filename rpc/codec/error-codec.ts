@@ -272,15 +272,27 @@ function portable(value: unknown, depth: number, budget: Budget, isCode = false)
   return attempt(() => ({ value: replaceErrors(withoutInstances(value), encodeInner, showText) }))
 }
 
+let keepsFields = false
+
+/** Encodes the instances in errors as their fields meanwhile, as a step stores them. */
+export function withFieldsOfInstances<T>(encode: () => T): T {
+  keepsFields = true
+  try {
+    return encode()
+  } finally {
+    keepsFields = false
+  }
+}
+
 /** Like `transferable()`, but an instance's refusal takes its place, so that the data beside it arrives. */
 function withoutInstances(value: unknown): unknown {
   // This throws for settings that hold a client, whose other fields can be secrets.
   const flat = transferable(value, 'error', MAX_VALUE_DEPTH, 'flatten')
-  return flat === value ? value : transferable(value, 'the value', MAX_VALUE_DEPTH, 'replace')
+  return flat === value || keepsFields ? flat : transferable(value, 'the value', MAX_VALUE_DEPTH, 'replace')
 }
 
 function isInstance(thrown: unknown): boolean {
-  return isObject(thrown) && attempt(() => describeInstance(thrown)) !== undefined
+  return !keepsFields && isObject(thrown) && attempt(() => describeInstance(thrown)) !== undefined
 }
 
 /** Errors are user objects. A getter that throws loses only its own property. */

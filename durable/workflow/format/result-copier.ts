@@ -5,7 +5,7 @@ import { isError, isObject } from '../../../node/errors/is-error.ts'
 import { setOwn } from '../../../rpc/codec/set-own.ts'
 import { isTemporal } from '../../../rpc/codec/temporal.ts'
 import { MAX_TREE_DEPTH, MAX_VALUE_DEPTH, transferable } from '../../../rpc/codec/transferable.ts'
-import { describeInstance, describeUnsupported } from '../../../rpc/codec/unsupported-values.ts'
+import { describeUnsupported } from '../../../rpc/codec/unsupported-values.ts'
 import {
   CONVERSIONS,
   hasClientParts,
@@ -348,10 +348,9 @@ function losesInError(key: string, value: unknown, isField: boolean): boolean {
   return !isError(value) && !isPlainData(value) && !isInternal(key, value as object)
 }
 
-/** Whether the codec would refuse an instance, or send fields that a `toJSON` may hide. */
+/** Whether the codec would send fields that a `toJSON` may hide. */
 function hasModel(value: unknown): boolean {
-  const hidesFields = (part: object): boolean => !isError(part) && 'toJSON' in part && Object.keys(part).length > 0
-  return sentParts(value).some((part) => hidesFields(part) || describeInstance(part) !== undefined)
+  return sentParts(value).some((part) => !isError(part) && 'toJSON' in part && Object.keys(part).length > 0)
 }
 
 /** The parts of an error's field that the codec sends. */

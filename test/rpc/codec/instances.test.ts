@@ -185,6 +185,21 @@ describe('a workflow', () => {
     expect(outcomes).toEqual([refusal, refusal, refusal, 'sent', 'sent', 'sent'])
   })
 
+  test("stores nothing that a client's settings in a step's error keep behind getters", async () => {
+    class Settings {
+      readonly #headers = { authorization: 'Bearer c0ffee' }
+      get headers(): object {
+        return this.#headers
+      }
+    }
+    const results = await runAndReplay(async (flow) => {
+      const fail = () => Promise.reject(Object.assign(new Error('no'), { options: new Settings() }))
+      const error = await flow.step('fail', fail, { attempts: 1 }).catch((thrown: { options: Settings }) => thrown)
+      return [error.options.headers]
+    })
+    expect(results).toEqual([[undefined], [undefined]])
+  })
+
   const ITERABLES: Record<string, () => unknown> = {
     iterator: () => [1, 2].values().filter(Boolean),
     generator: function* () {
