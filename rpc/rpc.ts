@@ -106,8 +106,8 @@ export interface Rpc
   onUnacknowledgedCancel(listener: (actor: ActorRef, why: string) => Promise<void>): void
   /** Sets the listener for called peers whose release is below the floor. */
   onTooOld(listener: (peer: ActorRef) => void): void
-  /** Sets the look-up of members whose records have no protocol number. */
-  findOlderPeers(find: (peerId: string) => ActorRef | undefined): void
+  /** Sets the look-up of members whose records have no protocol number. It returns undefined without a record. */
+  findOlderPeers(find: (peerId: string) => ActorRef | false | undefined): void
   /** Reports a violation of another protocol, such as discovery. */
   reportViolation(peer: string, error: ProtocolError): void
   /** Sets the listener for all protocol violations. */

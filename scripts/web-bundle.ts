@@ -23,6 +23,7 @@ const REPLACED = new Map([
   [join(root, 'node/errors/error-source.ts'), shim('absent')],
   [join(root, 'node/history/history-writer.ts'), shim('absent')],
   [join(root, 'node/network/libp2p-internals/warn-missing.ts'), shim('absent')],
+  [join(root, 'node/scopes/advise-detach.ts'), shim('absent')],
   [join(root, 'node/scopes/holds.ts'), shim('holds')],
   [join(root, 'node/scopes/waits.ts'), shim('absent')],
   [join(root, 'node/system/early-gc.ts'), shim('absent')],

@@ -51,7 +51,7 @@ export class PagePortal implements WebPortal {
   }
 
   run<F extends AnyFunction>(fn: Named<F>, ...args: Parameters<F>): RunResult<F> {
-    const id = closeOnThrow(args, () => idOf(fn))
+    const id = closeOnThrow(args, idOf, fn)
     return (fn.kind === 'stream' ? this.stream(id, ...args) : this.call(id, ...args)) as RunResult<F>
   }
 

@@ -42,7 +42,7 @@ export class Floor {
     rpc.onTooOld(({ id }) => this.#refuse(id))
     rpc.findOlderPeers((id) => {
       const record = state.registry.get(id)
-      return record === undefined || record.protocol !== undefined ? undefined : { name: record.name, id }
+      return record && record.protocol === undefined && { name: record.name, id }
     })
     rpc.refuseCallers((peerId) => (state.tooOld.has(peerId) ? releaseTooOld('this program').message : undefined))
     network.onConnect((peerId) => this.checkIfConnected(peerId))

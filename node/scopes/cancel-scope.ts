@@ -13,7 +13,6 @@ const ambient = new AsyncLocalStorage<CancelScope | undefined>()
 const checkpointCounts = new WeakMap<Cancelled, number>()
 /** The reasons that have aborted a signal. No other cancel can have reached a library. */
 export const signalledCancels: WeakSet<Cancelled> = new WeakSet()
-const advisedCancels = new WeakSet<Cancelled>()
 
 /** Identifies an incoming call. */
 export interface CallRef {
@@ -317,19 +316,8 @@ export class CancelScope extends CancelListener {
     if (reason === undefined || currentScope().reason !== reason) return
     const scopes = currentScope().lineage()
     const block = scopes.findLast((one) => one.#reason === reason)!
-    if (block.#hasEnded && !scopes.at(-1)!.cancelled) adviseDetach(reason, block.call)
+    if (block.#hasEnded && !scopes.at(-1)!.cancelled) adviseDetach(reason, block.call?.functionId)
   }
-}
-
-/** Adds the cause and the cure to a reason's message. A new error would not do: scopes know a reason by its identity. */
-function adviseDetach(reason: Cancelled, call: CallRef | undefined): void {
-  if (advisedCancels.has(reason)) return
-  advisedCancels.add(reason)
-  const what = call === undefined ? 'a block' : `a block of ${call.functionId}`
-  const cure = 'if others share a timer, a connection or a queue that was begun there, begin it in detach()'
-  const message = `${reason.message}. This work runs in ${what} that has ended: ${cure}`
-  reason.stack &&= reason.stack.replace(reason.message, () => message)
-  reason.message = message
 }
 
 /** How many operations began after this cancel, and threw it. The number keeps rising in a loop that catches it. */

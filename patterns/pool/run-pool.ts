@@ -76,7 +76,7 @@ function poolView(scheduler: Scheduler, options: Layered<PoolTaskOptions>): Pool
       return scheduler.workers.ready.map(({ portal: { name, id }, host }) => ({ name, id, hostingRoot: host }))
     },
     run<F extends AnyFunction>(fn: F, ...args: Parameters<F>) {
-      const exposed = closeOnThrow(args, () => exposedFunction(fn))
+      const exposed = closeOnThrow(args, exposedFunction, fn)
       const result =
         exposed.kind === 'stream'
           ? submitStream(scheduler, exposed.id, args, options)

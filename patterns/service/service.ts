@@ -91,7 +91,7 @@ export class Service {
    * @throws ActorDied if the replica was lost during the call, which may have run
    */
   run<F extends AnyFunction>(fn: F, ...args: Parameters<F>): ServiceResult<F> {
-    const exposed = closeOnThrow(args, () => exposedFunction(fn))
+    const exposed = closeOnThrow(args, exposedFunction, fn)
     const { id, kind } = exposed
     if (kind === 'stream') return this.stream(id, ...args) as ServiceResult<F>
     const outcome = takeArguments(args, (values) => this.#callNow(id, values) ?? this.#callInSteps(id, values))

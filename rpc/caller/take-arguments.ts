@@ -37,10 +37,14 @@ export function takeArguments<T>(
   return release === undefined ? outcome : dependOn(outcome.finally(release), [outcome])
 }
 
-/** Runs the part of a call that throws at once. If it throws, the streams among the arguments are closed. */
-export function closeOnThrow<T>(args: readonly unknown[], begin: () => T): T {
+/**
+ * Runs the part of a call that throws at once. If it throws, the streams among the arguments are closed.
+ *
+ * @param given is passed to `begin`, so that a hot path needs no closure
+ */
+export function closeOnThrow<T, Given>(args: readonly unknown[], begin: (given: Given) => T, given?: Given): T {
   try {
-    return begin()
+    return begin(given!)
   } catch (error) {
     closeStreams(args)
     throw error

@@ -2,8 +2,9 @@ import { types } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isObject } from '../../node/errors/is-error.ts'
 import { COST, HeapMeter } from './heap-budget.ts'
+import { describeStandIn } from './stand-ins.ts'
 import { isTemporal } from './temporal.ts'
-import { describeInstance, describeStandIn, describeUnsupported, InstanceRefused } from './unsupported-values.ts'
+import { describeInstance, describeUnsupported, InstanceRefused } from './unsupported-values.ts'
 
 /** Empty slots in the sparse arrays of one value. @limit Values */
 // Holes are free to send but expensive to iterate.

@@ -64,22 +64,9 @@ export function describeInstance(object: object): string | undefined {
     const member = Reflect.ownKeys(at).find((key) => key !== 'constructor' && isCode(at, key))
     if (member === undefined) continue
     if (isError(object) || Buffer.isBuffer(object) || isTemporal(object)) return undefined
-    return `an instance of ${object.constructor?.name || 'a class'}, whose methods and accessors (such as ${String(member)}) cannot be sent or stored: pass plain data, such as value.toJSON(), String(value) or an object literal, and rebuild the instance from that`
+    return `an instance of ${object.constructor?.name || 'a class'}, whose methods and accessors (such as ${String(member)}) cannot be sent or stored: pass plain data, such as value.toJSON(), String(value) or an object literal`
   }
   return undefined
-}
-
-/** Undefined until there is one, so that other programs pay for no look-up. */
-let standIns: WeakMap<object, string> | undefined
-
-/** Has the codec refuse a plain object that stands for an instance. @param why describes it, and names the cure */
-export function markStandIn(object: object, why: string): void {
-  standIns ??= new WeakMap()
-  standIns.set(object, why)
-}
-
-export function describeStandIn(object: object): string | undefined {
-  return standIns?.get(object)
 }
 
 function isBuiltIn(prototype: object): boolean {

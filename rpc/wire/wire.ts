@@ -195,7 +195,7 @@ export function memoryWires(stats?: Stats): [Wire, Wire] {
 
 /** Creates each peer's {@link WireOwner}. */
 export class WireOwners {
-  findOlder: (peer: string) => ActorRef | undefined = () => undefined
+  findOlder: (peer: string) => ActorRef | false | undefined = () => undefined
   readonly #violations: Violations
   readonly #stats: Stats
   readonly #isAlive: (peer: string) => boolean
@@ -222,6 +222,8 @@ export class WireOwners {
 
   /** @param connection the wire's connection; only lanes and call streams need it */
   of(peer: string, connection?: Connection): WireOwner {
+    // Every call asks for the peer's release, which does not change during a connection.
+    let older: ActorRef | false | undefined
     return {
       blame: (error: ProtocolError) => this.#violations.report(peer, error),
       stats: this.#stats,
@@ -230,7 +232,10 @@ export class WireOwners {
       connection,
       isLocal: connection && isUnixSocket(String(connection.remoteAddr)),
       isPeerAlive: () => this.#isAlive(peer),
-      olderPeer: () => this.findOlder(peer),
+      olderPeer: () => {
+        older ??= this.findOlder(peer)
+        return older === false ? undefined : older
+      },
     }
   }
 

@@ -28,6 +28,9 @@ export function withUser(functionId: string): string {
 /** A page has no records, which tell a peer's release. */
 export function checkReadable(): void {}
 
+/** A page has no `detach`. */
+export function adviseDetach(): void {}
+
 /** A page's libp2p is bundled with it. */
 export function warnMissing(): void {}
 

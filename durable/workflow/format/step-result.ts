@@ -3,7 +3,7 @@
 import { InvalidArgument, LimitExceeded } from '../../../node/errors/errors.ts'
 import { isError, isObject } from '../../../node/errors/is-error.ts'
 import { setOwn } from '../../../rpc/codec/set-own.ts'
-import { markStandIn } from '../../../rpc/codec/unsupported-values.ts'
+import { markStandIn } from '../../../rpc/codec/stand-ins.ts'
 import { findOldClients } from './old-clients.ts'
 import {
   Copier,
