@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { adviseDetach } from './advise-detach.ts'
 import { CancelCallback, CancelListener } from './cancel-listener.ts'
 import type { WorkList } from './open-work.ts'
 import { SavedContext } from './saved-context.ts'
