@@ -19,10 +19,11 @@ import { type Declaration, layoutOf, readDeclaration, writeDeclaration } from '.
 import { FieldTypes } from './field-types.ts'
 import { KindFields } from './kind-fields.ts'
 import { LayoutTask } from './layout-task.ts'
+import { findOutdated, markOutdated } from './outdated-rows.ts'
 import { FIELDS_POLL_MS, Repair } from './repair.ts'
 import { computeFields, wholeKind } from './stale-rows.ts'
 
-/** A starting replica waits this long for a kind's view and indexes. They are then finished in the background. */
+/** A starting replica waits this long for a kind's view, indexes and comparison of rows. They are then finished in the background. */
 const LAYOUT_AT_START_MS = 1_000
 /** A search for the odd values of a mixed field is followed by a pause this many times as long. */
 const REVIEW_REST_FACTOR = 200
@@ -39,6 +40,7 @@ export class FieldUpkeep {
   readonly #declaring: BackgroundTask
   readonly #repairs: BackgroundTask
   readonly #reviews: BackgroundTask
+  readonly #comparisons: BackgroundTask
   readonly #layouts: LayoutTask
   /** The declaration as this replica last read or wrote it. */
   #declared: Declaration | undefined
@@ -49,6 +51,8 @@ export class FieldUpkeep {
   #ownerAbsences = 0
   /** By `performance.now()`. */
   #nextReviewAt = 0
+  /** The kind's replicas when this one last compared all rows. */
+  #comparedAmong = ''
 
   /** @throws InvalidArgument if the kind's `fields` or `indexes` are invalid */
   constructor(runtime: ActorRuntime, kind: Kind, store: Store) {
@@ -63,6 +67,9 @@ export class FieldUpkeep {
       this.isOwner ? await this.#repair.step(this.version!) : undefined,
     )
     this.#reviews = storeTask(scope, `reviewing the types of '${kind.name}'`, FIELDS_POLL_MS, () => this.#reviewTypes())
+    this.#comparisons = storeTask(scope, `comparing the fields of '${kind.name}'`, FIELDS_POLL_MS, () =>
+      this.#compare(),
+    )
     this.#layouts = new LayoutTask({
       scope,
       store,
@@ -88,7 +95,8 @@ export class FieldUpkeep {
   async open(): Promise<void> {
     if (!canQuery(this.#store)) return
     await this.#declaring.run()
-    await waitAtMost(LAYOUT_AT_START_MS, this.#layouts.run(), { scopes: [this.#runtime.scope] })
+    const work = Promise.all([this.#layouts.run(), this.#comparisons.run()])
+    await waitAtMost(LAYOUT_AT_START_MS, work, { scopes: [this.#runtime.scope] })
   }
 
   /** Claims the declaration again. While `setup` ran, another replica may have taken this one for gone. */
@@ -106,10 +114,11 @@ export class FieldUpkeep {
     return { version: this.version, values }
   }
 
-  /** Checks whether the owner is still there. Call it at each poll. */
+  /** Checks whether the owner and the other replicas are still there. Call it at each poll. */
   followOwner(): void {
     this.#ownerAbsences = this.#isOwnerPresent() || this.#runtime.drain.hasBegun ? 0 : this.#ownerAbsences + 1
     if (this.#ownerAbsences > 0) this.#declaring.wake()
+    this.#comparisons.wake()
   }
 
   /** A poll has found that some row may have changed. @param declaredRev the declaration's revision now */
@@ -210,6 +219,18 @@ export class FieldUpkeep {
     return undefined
   }
 
+  /** A new owner compares all rows. It does so again when a replica has gone, which may have written with other helpers. */
+  async #compare(): Promise<void> {
+    const { name, workflow } = this.fields.kind
+    if (workflow !== undefined && workflow.fields === undefined) return
+    // A replica that drains has left its groups, but still writes.
+    const actors = this.isOwner ? [...this.#runtime.discovery.state.registry.actors()] : []
+    const replicas = actors.flatMap(({ modules, peerId, inc }) => (modules.includes(name) ? [peerId, inc] : [])).join()
+    if (this.isOwner && replicas !== this.#comparedAmong)
+      await markOutdated(this.#store, this.fields, this.version!, () => this.isOwner)
+    this.#comparedAmong = replicas
+  }
+
   #isOwnerPresent(): boolean {
     if (this.isOwner) return true
     const replicas = this.#runtime.discovery.directory.members(this.fields.kind.group).filter(hasStore)
@@ -231,7 +252,7 @@ export function canQuery(store: Store): boolean {
  * The version under which this replica writes fields. Replicas with the same code choose the same one.
  *
  * A version follows from the text of `fields`. A helper that it calls can change while that text stays, so a starting
- * replica also compares some stored fields with its own.
+ * replica also compares some stored fields with its own. A difference there makes all rows stale at once.
  *
  * @param sample the kind's first rows
  * @throws StoreFailed
@@ -242,7 +263,7 @@ async function chooseVersion(
   declared: Declaration | undefined,
   sample: readonly StoredRow[],
 ): Promise<number> {
-  const { kind, code, names } = fields
+  const { kind, code } = fields
   const version = declared?.code === code ? declared.version : versionOf(code)
   if (declared === undefined || sample.length === 0) return version
 
@@ -253,13 +274,9 @@ async function chooseVersion(
     order: [],
     limit: STORE_PAGE,
   })
-  const differences = await Array.fromAsync(rows, async (row) => {
-    const own = await computeFields(store, fields, row)
-    return own.type === 'refused' || names.some((name) => own.values[name] !== row.values[name])
-  })
-  if (!differences.includes(true)) return version
+  if ((await findOutdated(store, fields, rows)).length === 0) return version
   areaLog('store').warn(
-    `'fields' of '${kind.name}' has the same text as before, but gives other values, so all fields are computed again. It must depend only on the state, and not on the time. When a helper of it changes, change 'fieldsVersion' too`,
+    `'fields' of '${kind.name}' has the same text as before, but gives other values, so all fields are computed again. Unless a helper of it has changed, check that it depends only on the state, and not on the time`,
   )
   return versionOf(`${code} after ${version}`)
 }

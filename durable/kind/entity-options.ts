@@ -46,7 +46,10 @@ export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFiel
    * A replica drops the indexes that you remove.
    */
   readonly indexes?: readonly (readonly NoInfer<keyof Fields & string>[])[]
-  /** Change it when `fields` gives other values although its text is the same, as after a change of a helper. Default: none. */
+  /**
+   * A change of it makes queries use new fields from the start. Without that, a replica finds the rows that a changed helper
+   * of `fields` affects in the background, and queries see their old values until it has reached them. Default: none.
+   */
   readonly fieldsVersion?: number | string
   /**
    * The fields that `view` hides from no user whom `allow` admits. A user's query can use an index only for these. Other

@@ -37,7 +37,7 @@ export interface WorkflowOptions<
   readonly fields?: ((run: { readonly args: Args; readonly shown: any }) => Fields) | undefined
   /** Makes queries quick, like an entity's `indexes`. Default: only `status` with `startedAt`. */
   readonly indexes?: readonly (readonly NoInfer<(keyof Fields | keyof RunFields) & string>[])[] | undefined
-  /** Change it when `fields` gives other values although its text is the same. Default: none. */
+  /** As for an entity: a change of it makes queries use new fields from the start. Default: none. */
   readonly fieldsVersion?: number | string | undefined
   /**
    * The fields by which users may filter and sort, besides `status` and `startedAt`. A query reveals their values, for the runs

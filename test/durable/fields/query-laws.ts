@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { wholeKind } from '../../../durable/fields/stale-rows.ts'
 import { readDeclaration, readLayouts } from '../../../durable/fields/declaration.ts'
 import type { BulkStore } from '../../../durable/store/format.ts'
-import { entity, type EntityQuery } from '../../../index.ts'
+import { currentActor, entity, type EntityQuery } from '../../../index.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
@@ -153,7 +153,7 @@ export function describeQueries(name: string, newStore: NewStore): void {
         await using served = await serve(declareBookings(options), url)
         const count = await served.count({ status })
         await untilRepaired(store)
-        return [count, served.log.filter((line) => line.includes('fieldsVersion')).length]
+        return [count, served.log.filter((line) => line.includes('computed again')).length]
       }
       const withHelper = (helper: (state: Booking) => unknown) => (state: Booking) => ({ status: helper(state) })
       const byTenant = withHelper(({ tenant }) => tenant)
@@ -169,6 +169,38 @@ export function describeQueries(name: string, newStore: NewStore): void {
         1_200, 0,
       ])
       expect(await countUnder({}, 'unpaid')).toEqual([120, 0])
+    })
+
+    /** Key 999 is the last, and so beyond the sample of a starting replica. */
+    const withLast = (last: () => unknown) =>
+      declareBookings({ fields: ({ status, at }: Booking) => ({ status: at === 999 ? last() : status }) })
+
+    it('follow a changed helper that affects only the last row, or throws for it', async () => {
+      const { url, store } = await newStore()
+      await importStates(store, manyStates(2_200))
+      const expectUnder = async (last: () => unknown, status: string, expected: unknown): Promise<void> => {
+        await using served = await serve(withLast(last), url)
+        const answer = async () => await served.count({ status }).catch((error: { code: string }) => error.code)
+        await eventually(`the answer is ${String(expected)}`, async () => (await answer()) === expected)
+        if (typeof expected === 'number') await untilRepaired(store)
+      }
+      await expectUnder(() => 'old', 'old', 1)
+      await expectUnder(() => 'new', 'new', 1)
+      await expectUnder(() => JSON.parse('{'), 'new', 'FIELDS_FAILED')
+      await expectUnder(() => 'old', 'old', 1)
+    })
+
+    it('follow a changed helper in a row that an old replica has written until it left', async () => {
+      const { url, store } = await newStore()
+      await importStates(store, manyStates(1_200))
+      const bookings = withLast(() => currentActor().name)
+      const { mesh, replicas, put, count } = await serve(bookings, url)
+      await untilRepaired(store)
+      await mesh.startActor('b', { modules: [bookings] })
+      for (const at of range(20)) await put(`late ${at}`, { at: 999 })
+      expect(await count({ status: 'a' })).toBeGreaterThan(0)
+      await replicas[0]!.leave()
+      await eventually('all rows have followed', async () => (await count({ status: 'b' })) === 21)
     })
 
     it('fail, and name the key, while the fields of one entity cannot be computed', async () => {
