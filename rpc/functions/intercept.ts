@@ -35,7 +35,8 @@ export interface InterceptedCall {
 
 /**
  * Wraps one call. `next()` continues the call, and settles when the function, stream or context has ended.
- * `next(error)` refuses the call, and rejects with that `Error`. Any other argument is ignored.
+ * `next(error)` refuses the call, and rejects with that `Error`. Any other argument but `null` and `undefined` refuses
+ * it too, as the `cause` of an error with the code `INTERCEPTOR_REFUSED`.
  */
 export type Interceptor = <Result>(
   call: InterceptedCall,

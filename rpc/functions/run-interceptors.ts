@@ -1,11 +1,7 @@
 import { logLostError } from '../../node/actor/lost-errors.ts'
-import { warnRarely } from '../../node/actor/warn-rarely.ts'
-import { InvalidArgument } from '../../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import type { CallMeta, InterceptedCall, Interceptor } from './intercept.ts'
-
-const IGNORED_STRING =
-  'an interceptor passed a string to next(), and the call goes on: pass an Error to refuse it, or else pass nothing'
 
 /** Whether an error of `next()` must reach the caller, even if an interceptor throws another. */
 type IsFinal = (error: unknown) => boolean
@@ -53,9 +49,7 @@ async function runOne(
   const next = (given?: unknown): Promise<unknown> => {
     if (!mayProceed) return handled(Promise.reject(misuse('called next() twice or too late: call it once')))
     mayProceed = false
-    // Express refuses a request with a string too, but `.then(next)` may pass one by chance.
-    if (typeof given === 'string') warnRarely(interceptor, 'rpc', IGNORED_STRING)
-    inner = given instanceof Error || Error.isError(given) ? Promise.reject(given) : proceed()
+    inner = given === undefined || given === null ? proceed() : Promise.reject(refusalOf(given, call))
     inner.catch((cause: unknown) => {
       failure = { cause }
     })
@@ -74,6 +68,16 @@ async function runOne(
   if (returned !== undefined && !Object.is(returned, result))
     throw misuse('cannot replace the result of the call, which has run: return the result of next()')
   return result
+}
+
+/** A library such as p-queue passes an argument that nobody meant as a refusal, so the error also names that cure. */
+function refusalOf(given: unknown, { functionId }: InterceptedCall): Error {
+  if (given instanceof Error || Error.isError(given)) return given
+  const cure = 'next() with an argument refuses, so write () => next() where a library calls it'
+  const shown = typeof given === 'string' ? given : `a value of type ${typeof given}`
+  return new GreenroomError('INTERCEPTOR_REFUSED', `an interceptor refused ${functionId}: ${shown} (${cure})`, {
+    cause: given,
+  })
 }
 
 /** Waits for the call of an interceptor that has thrown, and returns the error to pass on. */

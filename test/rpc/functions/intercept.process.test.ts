@@ -1,7 +1,7 @@
 // oxlint-disable promise/no-callback-in-promise -- An interceptor's `next` returns a promise.
 import { Readable } from 'node:stream'
 import { runInNewContext } from 'node:vm'
-import { afterEach, beforeEach, describe, expect, expectTypeOf, test, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, expectTypeOf, test } from 'vitest'
 import {
   broadcast,
   entity,
@@ -224,13 +224,18 @@ describe.each(['send', 'serve'] as const)('a %s interceptor', (side) => {
     expect(billing.log).toEqual([])
   })
 
-  test.each([null, { signal: undefined }, 'OK'])(
-    'goes on after next(%j), and warns only of a string',
+  test.each([null, undefined])('goes on after next(%j)', async (given) => {
+    await add((_call, next) => Promise.resolve(given).then(next))
+    expect(await server.portal.run(charge, 1)).toBe('1 EUR')
+  })
+
+  test.each(['no token', { status: 401 }, { signal: undefined }, false, 0, ''])(
+    'refuses a call with next(%j), and names the cure for a library that passes it',
     async (given) => {
-      using write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
       await add((_call, next) => Promise.resolve(given).then(next))
-      expect(await server.portal.run(charge, 1)).toBe('1 EUR')
-      expect(String(write.mock.calls).includes('pass an Error')).toBe(given === 'OK')
+      const refusal = { code: 'INTERCEPTOR_REFUSED', cause: given, message: expect.stringContaining('() => next()') }
+      for (const call of KINDS) expect(await failureOf(call())).toMatchObject(thrown(refusal))
+      expect(billing.log).toEqual([])
     },
   )
 
