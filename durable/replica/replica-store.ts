@@ -150,8 +150,7 @@ export class ReplicaStore {
 
   async #review(): Promise<void> {
     if (this.schema === undefined) return
-    // The connection logs its own warnings.
-    const logged = [...this.#reviewWarnings, ...this.schema.connectionWarnings()]
+    const logged = this.#reviewWarnings
     const ofStore = await reviewStore(this.schema, this.#meshName())
     // A hosted database may hide the views of its sessions.
     const ofVacuum = await this.schema.vacuumWarning?.().catch(() => undefined)

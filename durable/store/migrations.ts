@@ -47,8 +47,6 @@ export interface StoreSchema extends AsyncDisposable {
   inbox?(storeId: string): Promise<StoredInbox>
   /** Takes the functions that run with their owner's rights away from PUBLIC. Returns a warning if it may not. */
   closeFunctions?(): Promise<string[]>
-  /** What is wrong with the connection, each with its cure. They have been logged. */
-  connectionWarnings(): readonly string[]
 }
 
 /** The key under which a SQLite or PostgreSQL store has its schema. A user's store cannot have it by accident. */

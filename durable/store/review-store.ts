@@ -22,7 +22,7 @@ export async function reviewStore(schema: StoreSchema, mesh: string | undefined)
   const others = await otherMeshes(schema, mesh)
   if (mesh !== undefined) await recordUse(schema, mesh)
   const ofMeshes = others.length === 0 ? [] : [describeSharing(schema, others)]
-  return [...schema.connectionWarnings(), ...placeWarnings(schema), ...ofMigrations, ...ofFunctions, ...ofMeshes]
+  return [...placeWarnings(schema), ...ofMigrations, ...ofFunctions, ...ofMeshes]
 }
 
 /** What is wrong with the schema that the store is in. */

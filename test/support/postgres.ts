@@ -116,8 +116,10 @@ async function startInFolder(options: PostgresOptions, original?: Postgres): Pro
     const command = [...enter, ...AS_USER, postgresProgram('postgres'), '-D', 'data', `--port=${on}`, ...settings]
     server = await startServer(command, folder, /ready to accept/)
   }
+  // The server has no TLS.
+  const query = address === '127.0.0.1' ? '' : '?sslmode=disable'
   const urlOf = (database: string): string =>
-    `postgres://greenroom${password === undefined ? '' : `:${encodeURIComponent(password)}`}@${address}:${port}/${database}`
+    `postgres://greenroom${password === undefined ? '' : `:${encodeURIComponent(password)}`}@${address}:${port}/${database}${query}`
   const connect = async (url = urlOf('greenroom')): Promise<pg.Client & AsyncDisposable> => {
     const client = new pg.Client({ host: folder, port, user: 'postgres', database: new URL(url).pathname.slice(1) })
     await client.on('error', () => {}).connect()

@@ -11,10 +11,12 @@ import { CORRECT_LOGIN, Fault, faultOf, isFromServer, joinFaults, readOnlyFault 
 import { Login } from './login.ts'
 import type { Host, Settings, Target } from './settings.ts'
 import { type Encryption, type Endpoint, NO_TLS, openSocket, socketPath, unlessAborted } from './socket.ts'
-import { allowsPlainText, handshakeFault } from './tls.ts'
+import { allowsPlainText, handshakeFault, type SslMode } from './tls.ts'
 
 /** Where builds of libpq look for the Unix socket. */
 const SOCKET_FOLDERS = ['/var/run/postgresql', '/run/postgresql', '/tmp']
+
+const LOOPBACK = /^(?:(?:::ffff:)?127\.|::1$|0\.0\.0\.0$)/i
 
 /** Asks for the server's role. It also turns warnings on, because only a warning tells of a cancelled commit. */
 const FIRST_STATEMENT = `select pg_is_in_recovery()::text standby, current_setting('transaction_read_only') read_only,
@@ -114,7 +116,7 @@ export class Connector {
 
   /** Logs in at one address. If the server refuses the first way that `sslmode` allows, this tries the other. */
   async #reach(endpoint: Endpoint): Promise<Reached> {
-    const mode = endpoint.address === undefined ? 'disable' : this.#settings.tls.mode
+    const mode = modeAt(endpoint, this.#settings)
     const encryption = mode === 'prefer' ? 'offer' : allowsPlainText(mode) ? 'none' : 'demand'
     let hasTls = false
     const first = await this.#attempt(endpoint, encryption, () => {
@@ -154,6 +156,12 @@ export class Connector {
       throw Object.assign(new Error(`no connection within ${connectMs} ms`), { code: 'ETIMEDOUT' })
     })
   }
+}
+
+/** Unlike libpq, this sends no password or state to another machine as plain text unless the user has allowed it. */
+function modeAt({ address }: Endpoint, { tls }: Settings): SslMode {
+  if (address === undefined) return 'disable'
+  return tls.mode ?? (LOOPBACK.test(address) ? 'prefer' : 'require')
 }
 
 async function askRole(connection: Connection): Promise<Reached> {

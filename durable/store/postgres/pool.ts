@@ -1,6 +1,5 @@
 // The connections of one actor to PostgreSQL. `pg.Pool` would replace a connection whose statement still runs.
 import { hash } from 'node:crypto'
-import { TLSSocket } from 'node:tls'
 import { areaLog } from '../../../node/actor/log.ts'
 import { Condition } from '../../../node/async/condition.ts'
 import { Fifo } from '../../../node/async/fifo.ts'
@@ -27,7 +26,6 @@ const SECOND_CHOICE_MS = 2_000
 /** The wait at disposal for statements and sessions to end. Their sockets are then destroyed. @limit Internal */
 const DISPOSAL_MS = 2_000
 
-const LOOPBACK = /^(?:(?:::ffff:)?127\.|::1$|0\.0\.0\.0$)/i
 /** The SQLSTATEs of a prepared statement that is missing, or exists already. The statement has not run. */
 const WRONG_SESSION = /^(26000|42P05)$/
 
@@ -56,8 +54,6 @@ export interface Pool extends Statements, AsyncDisposable {
   readonly readers: Statements
   /** Takes a connection for a transaction. Disposal closes it, which rolls back. @param queryMs replaces the URL's wait for an answer */
   reserve(queryMs?: number): Promise<Reserved>
-  /** What is wrong with the newest connection, although it works. */
-  warnings(): readonly string[]
 }
 
 /**
@@ -110,8 +106,6 @@ class ConnectionPool implements Pool {
   #opening = 0
   /** Set if a new connection has failed while others worked. Until this time, by `performance.now()`, the pool does not grow. */
   #refusedUntil: number | undefined
-  #warning: string | undefined
-  #hasWarned = false
 
   constructor(url: string, settings: Settings, newConnector: (signal: AbortSignal) => Connector) {
     this.#url = url
@@ -154,10 +148,6 @@ class ConnectionPool implements Pool {
         this.#leave(this.#queues.reserved)
       },
     }
-  }
-
-  warnings(): readonly string[] {
-    return this.#warning === undefined ? [] : [this.#warning]
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -293,7 +283,6 @@ class ConnectionPool implements Pool {
       this.#open.set(connection, { expires: isSecondChoice ? performance.now() + SECOND_CHOICE_MS : Infinity })
       void connection.ended.then(() => this.#forget(connection))
       if (this.#disposed.signal.aborted) connection.end()
-      this.#checkEncryption(connection)
       return connection
     } catch (error) {
       this.#onRefusal(error)
@@ -337,17 +326,6 @@ class ConnectionPool implements Pool {
   #onSlotFreed(): void {
     this.#slotFreed.notify()
     this.#serveWaiting()
-  }
-
-  #checkEncryption({ socket, endpoint: { name, address } }: Connection): void {
-    const isExposed = !(socket instanceof TLSSocket) && address !== undefined && !LOOPBACK.test(address)
-    this.#warning =
-      isExposed && this.#settings.tls.mode !== 'disable'
-        ? `the store ${showStore(this.#url)} is reached without TLS, so keys and states travel to ${name} as plain text: set ssl = on in postgresql.conf and sslmode=verify-full in the URL, or accept this with sslmode=disable`
-        : undefined
-    if (this.#warning === undefined || this.#hasWarned) return
-    this.#hasWarned = true
-    areaLog('store').warn(this.#warning)
   }
 
   #explain(error: unknown): StoreFailed {

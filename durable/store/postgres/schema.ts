@@ -141,10 +141,6 @@ export class PostgresSchema implements StoreSchema {
     )
   }
 
-  connectionWarnings(): readonly string[] {
-    return this.pool.warnings()
-  }
-
   async [Symbol.asyncDispose](): Promise<void> {
     await this.pool[Symbol.asyncDispose]()
   }

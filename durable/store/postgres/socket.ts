@@ -46,7 +46,7 @@ export async function openSocket(
       return await shakeHands(socket, endpoint, settings, signal)
     }
     if (encryption === 'offer') return socket
-    const cure = 'set ssl = on in postgresql.conf, or allow plain text with sslmode=disable'
+    const cure = 'set ssl = on in postgresql.conf, or allow plain text with sslmode=disable in the URL'
     throw new Fault('the server does not support TLS', cure, { code: NO_TLS })
   } catch (error) {
     await destroySocket(socket)

@@ -26,7 +26,8 @@ interface TlsFile {
 }
 
 export interface TlsSettings {
-  readonly mode: SslMode
+  /** Undefined if nothing states it. Then the address decides. */
+  readonly mode: SslMode | undefined
   /** Whether the handshake starts without asking the server first. */
   readonly isDirect: boolean
   readonly sendsName: boolean
@@ -69,11 +70,11 @@ export function readTlsSettings(parameters: Parameters, env: Environment, canBin
   }
 }
 
-export function allowsPlainText(mode: SslMode): boolean {
+export function allowsPlainText(mode: SslMode | undefined): boolean {
   return mode === 'disable' || mode === 'allow' || mode === 'prefer'
 }
 
-function chooseMode(parameters: Parameters, isDirect: boolean, canBind: boolean): SslMode {
+function chooseMode(parameters: Parameters, isDirect: boolean, canBind: boolean): SslMode | undefined {
   const stated = statedMode(parameters)
   if (stated === 'disable' || stated === 'no-verify') return stated
   const isStrict = parameters.oneOf('sslaccept', ['strict', 'accept_invalid_certs']) === 'strict'
@@ -84,7 +85,9 @@ function chooseMode(parameters: Parameters, isDirect: boolean, canBind: boolean)
   if (stated !== undefined) return stated
   // To node-postgres these parameters demand TLS, so a URL that has them must not fall back to plain text.
   if (isDirect) return 'verify-full'
-  return (['sslrootcert', 'sslcert', 'sslkey'] as const).some((name) => parameters.isGiven(name)) ? 'require' : 'prefer'
+  return (['sslrootcert', 'sslcert', 'sslkey'] as const).some((name) => parameters.isGiven(name))
+    ? 'require'
+    : undefined
 }
 
 /** Each way to say it in the URL comes before the environment. */
@@ -107,7 +110,7 @@ function statedMode(parameters: Parameters): SslMode | undefined {
 export function tlsOptions(settings: TlsSettings, host: string): ConnectionOptions {
   const { mode, roots, certificate, key, passphrase, minVersion, maxVersion } = settings
   const ownRoots = mode === 'no-verify' || roots === undefined ? undefined : read(roots)
-  const usesPublicRoots = ownRoots === undefined && mode.startsWith('verify-')
+  const usesPublicRoots = ownRoots === undefined && (mode === 'verify-ca' || mode === 'verify-full')
   const checksName = mode === 'verify-full' || usesPublicRoots
   const cert = certificate && read(certificate)
   return {

@@ -71,7 +71,6 @@ function schemaIn(thread: SqliteThread, location: string): StoreSchema {
     script: async (pending) => `begin immediate;\n${recordedSql(pending, 'meta')}\ncommit;`,
     meshes: () => thread.run('meshes'),
     recordMesh: (name, time) => thread.run('recordMesh', name, time),
-    connectionWarnings: () => [],
     [Symbol.asyncDispose]: () => thread[Symbol.asyncDispose](),
   }
 }

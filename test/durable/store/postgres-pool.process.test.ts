@@ -1,8 +1,12 @@
 import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
 import { chmodSync, chownSync, statSync, writeFileSync } from 'node:fs'
+import { type AddressInfo, connect, createServer, type Server } from 'node:net'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { openPool, type Pool } from '../../../durable/store/postgres/pool.ts'
+import { outwardIps } from '../../../node/network/connections/local-interfaces.ts'
 import { eventually } from '../../support/eventually.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { type Postgres, startPostgres, whyNoPgBouncer, whyNoPostgres } from '../../support/postgres.ts'
@@ -27,6 +31,13 @@ function certify({ folder }: Postgres, name: string): string {
   chownSync(`${path}.key`, uid, gid)
   chmodSync(`${path}.key`, 0o600)
   return path
+}
+
+/** Forwards a port of one of this machine's addresses to a server on loopback. */
+async function forward(host: string, port: number): Promise<Server> {
+  const cable = createServer((near) => pipeline(near, connect(port, '127.0.0.1'), near, () => {}))
+  await once(cable.listen(0, host), 'listening')
+  return cable
 }
 
 describe.skipIf(whyNoPostgres())('a pool of PostgreSQL connections', () => {
@@ -63,7 +74,6 @@ describe.skipIf(whyNoPostgres())('a pool of PostgreSQL connections', () => {
   ])('connects with ?%s, and TLS is %s', async (query, ssl) => {
     const pool = poolOf(`${server.url}?${query.replace('DIR', server.folder)}`)
     expect(await pool.query(IS_ENCRYPTED)).toEqual([{ ssl }])
-    expect(pool.warnings()).toEqual([])
   })
 
   it.each([
@@ -81,6 +91,30 @@ describe.skipIf(whyNoPostgres())('a pool of PostgreSQL connections', () => {
     expect(await poolOf(plain.url).query(IS_ENCRYPTED)).toEqual([{ ssl: 'false' }])
     await expect(poolOf(`${plain.url}?sslmode=require`).query('select')).rejects.toThrow('does not support TLS')
   })
+
+  it.skipIf(outwardIps().length === 0)(
+    'needs TLS at an address that is not loopback, unless the user says otherwise',
+    async () => {
+      const [host] = outwardIps()
+      await using toPlain = await forward(host!, plain.port)
+      await using toTls = await forward(host!, server.port)
+      const urlOf = (cable: Server, query = ''): string =>
+        `${server.url}?host=${host}&port=${(cable.address() as AddressInfo).port}${query}`
+      const error = await failureOf(poolOf(urlOf(toPlain)).query('select'))
+      expect(error).toMatchObject({
+        isTransient: false,
+        message: expect.stringContaining('sslmode=disable') as unknown,
+      })
+      for (const [url, ssl] of [
+        [urlOf(toTls), 'true'],
+        [urlOf(toPlain, '&sslmode=disable'), 'false'],
+        [urlOf(toPlain, '&sslmode=prefer'), 'false'],
+      ] as const) {
+        await using pool = openPool(url, [])
+        expect(await pool.query(IS_ENCRYPTED)).toEqual([{ ssl }])
+      }
+    },
+  )
 
   it('reads the password file', async () => {
     const file = join(server.folder, 'pgpass')

@@ -3,8 +3,8 @@ import { explain } from '../../../durable/store/postgres/errors.ts'
 import { readSettings } from '../../../durable/store/postgres/settings.ts'
 
 describe("a PostgreSQL URL's parameters", () => {
-  it.each<[string, Record<string, string>, string]>([
-    ['', {}, 'prefer'],
+  it.each<[string, Record<string, string>, string | undefined]>([
+    ['', {}, undefined],
     ['', { PGSSLMODE: 'require' }, 'require'],
     ['sslmode=disable', { PGSSLMODE: 'require' }, 'disable'],
     ['ssl=true', { PGSSLMODE: 'disable' }, 'verify-full'],
