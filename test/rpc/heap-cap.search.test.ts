@@ -251,7 +251,7 @@ describe('HTTP', () => {
     await floodHttp(url, '/json')
     const upgrade = 'GET /wrong HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n'
     await flood(url.port, 100, Buffer.concat([Buffer.from(upgrade), randomBytes(8 * MIB)]))
-    await eventually('the targets are listed', async () => (await statusOf(url)) === 200, 30_000)
+    await eventually('it answers', async () => (await statusOf(url)) === 404, 30_000)
   })
 })
 

@@ -22,12 +22,12 @@ export async function attach(given: string, options: DebugOptions['attach']): Pr
           EXIT.failed,
           `${name} is a root and cannot dial this machine: attach on its own machine`,
         )
-      using server = await serveDevTools(name, options.port ?? 0)
-      const { address, url, devtoolsUrl } = server
-      if (output.json) await output.item({ name, id, address, url, devtoolsUrl })
+      using server = await serveDevTools(options.port ?? 0)
+      const { url, devtoolsUrl } = server
+      if (output.json) await output.item({ name, id, address: new URL(url).host, url, devtoolsUrl })
       else
         await output.line(
-          `${showRef(member)} waits for one debugger at ${url}\n  Chrome:   ${devtoolsUrl}\n  VS Code:  attach to ${address}\n  terminal: node inspect ${address}`,
+          `${showRef(member)} waits for one debugger at ${url}\n  Chrome:   ${devtoolsUrl}\n  VS Code:  "request": "attach", "websocketAddress": "${url}"`,
         )
       const lost = once(agent.signal, 'abort').then(() => Promise.reject(agent.signal.reason))
       const socket = await untilCancelled(currentScope(), Promise.race([server.client, lost]))

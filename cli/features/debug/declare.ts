@@ -25,7 +25,7 @@ function declare(declaration: Declaration) {
       'greenroom debug miner',
       'greenroom debug --stuck miner',
     ]).option('--stuck', 'prints the stack and variables of a busy actor instead; needs no terminal'),
-    attach: ofActor('attach', "gives a loopback address for Chrome DevTools, VS Code or 'node inspect'", [
+    attach: ofActor('attach', 'gives a secret loopback URL for Chrome DevTools or VS Code', [
       'greenroom attach miner --port 9229',
     ]).option('--port <number>', 'port on this machine; default a free one', readCount),
     profile: capturing('profile', "writes an actor's CPU profile to a .cpuprofile file", [

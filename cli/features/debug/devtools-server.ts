@@ -13,15 +13,14 @@ const MAX_DEVTOOLS_CONNECTIONS = 64
 const DEVTOOLS_REQUEST_MS = 10_000
 
 export interface DevToolsServer extends Disposable {
-  readonly address: string
   readonly url: string
   readonly devtoolsUrl: string
   /** The one client that the server accepts. Its socket is paused. */
   readonly client: Promise<WebSocket>
 }
 
-/** Listens on loopback like Node's inspector: `/json` names a WebSocket with a random path. */
-export async function serveDevTools(title: string, port: number): Promise<DevToolsServer> {
+/** Serves a WebSocket with a random path on loopback. Node's inspector also lists it at `/json`, for every local user. */
+export async function serveDevTools(port: number): Promise<DevToolsServer> {
   const server = new HttpServer(MAX_DEVTOOLS_CONNECTIONS, DEVTOOLS_REQUEST_MS)
   try {
     await once(server.listen(port, '127.0.0.1'), 'listening')
@@ -32,28 +31,7 @@ export async function serveDevTools(title: string, port: number): Promise<DevToo
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`
   const url = `ws://${address}/${id}`
   const devtoolsUrl = `devtools://devtools/bundled/js_app.html?v8only=true&ws=${address}/${id}`
-  const targets = [
-    {
-      id,
-      title,
-      type: 'node',
-      description: 'greenroom actor',
-      url: 'file://',
-      webSocketDebuggerUrl: url,
-      devtoolsFrontendUrl: devtoolsUrl,
-    },
-  ]
-  const pages = new Map<string, unknown>([
-    ['/json', targets],
-    ['/json/list', targets],
-    ['/json/version', { Browser: `node.js/${process.version}`, 'Protocol-Version': '1.1' }],
-  ])
-  server.serve((request, response) => {
-    const page = pages.get(request.url?.split('?')[0] ?? '')
-    if (!isFromDebugger(request)) response.writeHead(403).end()
-    else if (page === undefined) response.writeHead(404).end()
-    else response.setHeader('content-type', 'application/json').end(JSON.stringify(page))
-  })
+  server.serve((_request, response) => void response.writeHead(404).end("use the URL that 'greenroom attach' prints\n"))
   const sockets = new WebSocketServer({ noServer: true })
   const client = Promise.withResolvers<WebSocket>()
   server.on('upgrade', (request, socket, head) => {
@@ -69,7 +47,6 @@ export async function serveDevTools(title: string, port: number): Promise<DevToo
     })
   })
   return {
-    address,
     url,
     devtoolsUrl,
     client: client.promise,

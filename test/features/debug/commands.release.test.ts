@@ -1,7 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { once } from 'node:events'
 import { readFileSync, statSync } from 'node:fs'
-import { get, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
@@ -15,6 +13,7 @@ import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { readAll, untilRecorded } from '../history/support.ts'
 import { halt, pid, price, spin, wait } from './fixtures/shop.ts'
+import { connectDevTools } from './support/devtools.ts'
 import { GREENROOM, Session } from './support/session.ts'
 import { serve } from './support/serve.ts'
 
@@ -123,46 +122,35 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
     expect((await greenroom('debug', '--stuck', 'miner')).stdout).toContain('is not running your code')
   })
 
-  test('attach serves node inspect and no web page, and the actor opens no port', async () => {
+  test('attach serves a debugger, and the actor opens no port', async () => {
     await using served = await serve()
     const id = await served.miner.run(pid)
     const attach = await startGreenroom('attach', 'miner', '--json')
-    const { address } = JSON.parse(await attach.waitForLine('address', 20_000)) as { address: string }
-    for (const headers of [{ origin: 'http://localhost' }, { host: 'rebound.test' }]) {
-      const [response] = (await once(get(`http://${address}/json`, { headers, agent: false }), 'response')) as [
-        IncomingMessage,
-      ]
-      expect(response.resume().statusCode).toBe(403)
-    }
-    using client = new Session(directory.path, [process.execPath, 'inspect', address])
-    await client.see(/debug>$/)
-    await client.type('exec process.title', /greenroom: miner/)
+    const { url } = JSON.parse(await attach.waitForLine('address', 20_000)) as { url: string }
+    const client = await connectDevTools(url)
     const halted = served.miner.with({ timeoutMs: TIMEOUT_MS }).run(halt, 0)
-    await client.see(/break in .*shop.ts[^]*debug>$/)
+    expect(await client.untilPaused()).toContain('shop.ts')
     expect([hasPort(attach.pid), hasPort(id)]).toEqual([true, false])
-    await client.type('exec count = 8', /\n8\n/)
+    await client.evaluate('count = 8')
     await delay(TIMEOUT_MS + 200)
-    await client.type('cont')
+    await client.send('Debugger.resume')
     expect(await halted).toBe(16)
-    await client.type('.exit', /exit code/)
+    client.close()
     expect((await attach.waitForExit()).code).toBe(0)
   })
 
   test("attach stops at breakpoint() in the caller's frame", async () => {
     await using served = await serve()
     const attach = await startGreenroom('attach', 'miner', '--json')
-    const { address } = JSON.parse(await attach.waitForLine('address', 20_000)) as { address: string }
-    using client = new Session(directory.path, [process.execPath, 'inspect', address])
-    await client.see(/debug>$/)
-    await client.type('exec process.title', /greenroom: miner/)
+    const { url } = JSON.parse(await attach.waitForLine('address', 20_000)) as { url: string }
+    const client = await connectDevTools(url)
     const waited = served.miner.run(wait, 0)
     waited.catch(() => {})
-    const shown = await client.see(/(break|step) in [^]*debug>$/)
-    expect(shown.match(/(break|step) in .*/g)).toEqual([expect.stringContaining('shop.ts')])
-    await client.type('exec basket.apples = 8', /\n8\n/)
-    await client.type('cont')
+    expect(await client.untilPaused()).toContain('shop.ts')
+    await client.evaluate('basket.apples = 8')
+    await client.send('Debugger.resume')
     expect(await waited).toBe('8 apples')
-    await client.type('.exit', /exit code/)
+    client.close()
     expect((await attach.waitForExit()).code).toBe(0)
   })
 
