@@ -11,6 +11,7 @@ export const LEFT_TO_NODE: ReadonlySet<string> = new Set([
   'js-tokens',
   'croner',
   'picomatch',
+  'ignore',
   'semver/functions/satisfies.js',
   'yaml',
 ])

@@ -13,9 +13,9 @@ const installed = Object.entries<Entry>(lockfile.packages as Record<string, Entr
   ([, { dev, devOptional, os }]) => dev !== true && devOptional !== true && os === undefined,
 )
 
-test('an install has at most 121 packages, greenroom included', () => {
+test('an install has at most 122 packages, greenroom included', () => {
   expect(installed.map(([path]) => path)).toContain('node_modules/libp2p')
-  expect(installed.length).toBeLessThanOrEqual(121)
+  expect(installed.length).toBeLessThanOrEqual(122)
 })
 
 test('no dependency runs an install script', () => {

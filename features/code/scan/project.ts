@@ -93,7 +93,7 @@ export class Project {
     const { cacheFolder = join(meshStateDirectory(), 'code-hashes') } = options
     this.#cache = new Cache(cacheFolder)
     this.#snapshot = new Snapshot(cacheFolder, this.#closed.signal)
-    const git = new GitIgnores(this.#closed.signal, this.#warn)
+    const git = new GitIgnores(this.#closed.signal)
     this.#context = { resolver: this.#resolver, snapshot: this.#snapshot, cache: this.#cache, git, warn: this.#warn }
     this.#ownTrees = new OwnTrees(this.#context)
   }

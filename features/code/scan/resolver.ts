@@ -212,6 +212,11 @@ export function isFile(path: string): boolean {
   return statOf(path)?.isFile() === true
 }
 
+/** In a submodule or a worktree, `.git` is a file. */
+export function isRepository(folder: string): boolean {
+  return isFile(join(folder, '.git', 'HEAD')) || isFile(join(folder, '.git'))
+}
+
 export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -78,18 +78,47 @@ describe('files', () => {
     expect(sentOf(await scan(layout, { below: 'app' }))).toEqual(['a'])
   })
 
-  test('a broken repository fails the scan, and a missing git gives a warning', async () => {
-    const layout = layoutOf({ '.git': 'gitdir: gone', a: '' })
-    await expect(scan(layout)).rejects.toThrow('git cannot say what it ignores')
-    const { PATH } = process.env
-    process.env.PATH = layout.folder
-    try {
-      expect(sentOf(await scan(layout))).toEqual(['a'])
-    } finally {
-      process.env.PATH = PATH
-    }
-    expect(layout.warnings).toEqual([expect.stringContaining('git is not installed')])
+  test('a broken repository fails the scan', async () => {
+    await expect(scan(layoutOf({ '.git': 'gitdir: gone', a: '' }))).rejects.toThrow('git cannot say what it ignores')
   })
+
+  test.each([true, false])(
+    'without git, the same files stay behind as with it (a repository: %s)',
+    async (isRepository) => {
+      const sent = ['a.txt', 'keep.sql', 'lib/top', 'lib/logs', 'lib/out/a', 'lib/x/only', '[id]/a', 'i/local', '#c']
+      const ignored = [
+        'top',
+        'a.sql',
+        'lib/é.sql',
+        'logs/a',
+        'out/a',
+        'lib/only',
+        'lib/x/deep',
+        '[id]/local',
+        '#b',
+        'spaced',
+      ]
+      const layout = layoutOf({
+        'package.json': {},
+        '.gitignore': '*.sql\napp/spaced  \n',
+        'app/package.json': {},
+        'app/.gitignore': '\uFEFF/top\r\n\r\n#c\r\n\\#b\r\n!keep.sql\r\nlogs/\r\nout\r\n!out/a\r\n',
+        'app/lib/.gitignore': '!out\n/only\ndeep',
+        'app/[id]/.gitignore': 'local',
+        ...empty(...[...sent, ...ignored].map((path) => `app/${path}`)),
+      })
+      if (isRepository) git(layout, 'init')
+      expect(sentOf(await scan(layout, { below: 'app' })).toSorted()).toEqual(sent.toSorted())
+      const { PATH } = process.env
+      process.env.PATH = layout.folder
+      try {
+        expect(sentOf(await scan(layout, { below: 'app' })).toSorted()).toEqual(sent.toSorted())
+      } finally {
+        process.env.PATH = PATH
+      }
+      expect(layout.warnings).toEqual([])
+    },
+  )
 
   test('include adds ignored files, and its ! takes files out, also of packages', async () => {
     const include = [
