@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import * as greenroom from '../../admin.ts'
+import { readInvitation } from '../../discovery/admission/invitation-format.ts'
 import { meshDataFolder } from '../../features/code/copies/copy-spec.ts'
 import { defaultStore } from '../../durable/store/store-url.ts'
 import { givenInvitation } from '../kit/input/given-invitation.ts'
@@ -28,13 +29,13 @@ export async function printInvitation(options: MembershipOptions['invite']): Pro
   }
   const invitation = await greenroom.invite(mesh, limits)
   const guest = can && readGuestInvitation(invitation)
-  if (output.json)
-    return await output.document({ mesh, invitation, ...(guest && { id: guest.id, expires: guest.expires }) })
+  const until = (guest ?? readInvitation(invitation)).expires!
+  if (output.json) return await output.document({ mesh, invitation, ...(guest && { id: guest.id }), expires: until })
   await output.line(invitation)
-  if (guest !== undefined)
-    output.note(
-      `valid until ${new Date(guest.expires).toISOString()}; to end it sooner: greenroom revoke ${guest.id} --mesh ${mesh}`,
-    )
+  const otherEnd = guest
+    ? `to end it sooner: greenroom revoke ${guest.id} --mesh ${mesh}`
+    : '--expires gives another time'
+  output.note(`valid until ${new Date(until).toISOString()}; ${otherEnd}`)
 }
 
 export async function joinByInvitation(invitation: string, options: MembershipOptions['join']): Promise<void> {

@@ -24,9 +24,12 @@ import {
 /** Open invitations with `uses`, per mesh and machine. @limit Membership */
 export const MAX_COUNTED_INVITATIONS = 256
 
+/** Default `expiresInMs` of a member's invitation. @limit Option */
+const INVITATION_MS = 24 * 3_600_000
+
 /** The expiry and use limit of an invitation. */
 export interface InvitationLimits {
-  /** Milliseconds from now, one second to 366 days; default no expiry. */
+  /** Milliseconds from now, one second to 366 days; default 24 hours, or 7 days for a guest. */
   readonly expiresInMs?: Milliseconds | undefined
   /**
    * How many machines may join with it, 1 to 10,000; default unlimited. A machine counts once, however many programs
@@ -68,8 +71,8 @@ export class InvitationIssuer {
   }
 
   /** @throws GreenroomError `TOO_MANY_INVITATIONS` */
-  async issue({ expiresInMs, uses }: Checked<InvitationLimits>): Promise<InvitationToken> {
-    const expires = expiresInMs === undefined ? undefined : Date.now() + Math.ceil(expiresInMs)
+  async issue({ expiresInMs = INVITATION_MS, uses }: Checked<InvitationLimits>): Promise<InvitationToken> {
+    const expires = Date.now() + Math.ceil(expiresInMs)
     const token = newInvitationToken(this.#secret(), this.#mesh, { expires, uses })
     if (uses === undefined) return token
     await this.#makeRoom()
@@ -145,7 +148,7 @@ export class InvitationIssuer {
     if (names.size < MAX_COUNTED_INVITATIONS) return
     throw new GreenroomError(
       'TOO_MANY_INVITATIONS',
-      `${names.size} counted invitations of mesh '${this.#mesh}' are open: remove some from ${this.#directories.join(' and ')}, and give new ones an expiry`,
+      `${names.size} counted invitations of mesh '${this.#mesh}' are open: remove some from ${this.#directories.join(' and ')}, or wait until they expire`,
     )
   }
 

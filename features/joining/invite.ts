@@ -44,7 +44,7 @@ const INVITE_OPTIONS: OptionTypes<InviteOptions> = {
  * Creates an invitation: one line of text for the `join` option. This user must be running a root of the mesh on this
  * machine.
  *
- * Keep it secret: anyone who has it can join until it expires or is used up. It does not contain the mesh secret, which
+ * Keep it secret: anyone who has it can join until it expires, by default after 24 hours, or is used up. It does not contain the mesh secret, which
  * a root sends over an encrypted connection after it has verified the invitation.
  *
  * @throws InvalidArgument when a limit or an address is invalid

@@ -46,3 +46,26 @@ test.each(['runs', 'is off'])(
     await Promise.all([up.waitForExit(), root.stop()])
   },
 )
+
+test('a member boots with its invitation after that has expired, and the command has said when', async () => {
+  const [alpha, beta] = [machine('alpha'), machine('beta')]
+  const root = await alpha.up('alpha')
+  const { invitation, expires } = JSON.parse(await alpha.invite(root, '--json')) as {
+    invitation: string
+    expires: number
+  }
+  expect((expires - Date.now()) / 3_600_000).toBeCloseTo(24, 1)
+  await beta.run('join', invitation)
+  await root.stop()
+
+  const twoDaysOn = `const { now } = Date; Date.now = () => now() + ${48 * 3_600_000}`
+  const later = { env: { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(twoDaysOn)}` } }
+  const again = await alpha.with(later).up('alpha', root)
+  expect(await machine('stranger').with(later).fail('join', invitation)).toContain('expired')
+  const up = await beta.with(later).start('up', '--name', 'beta', '--listen', '127.0.0.1:0', '--join', invitation)
+  await up.waitForLine(ROOT_IS_UP, 30_000)
+  expect(await alpha.with(later).members()).toEqual(['alpha', 'beta'])
+
+  up.kill('SIGTERM')
+  await Promise.all([up.waitForExit(), again.stop()])
+})

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import {
   joinKeyOf,
   encodeInvitationToken,
@@ -145,6 +145,17 @@ describe('a machine', () => {
   })
 
   // Security: Use it late or too often
+  test('lets one last 24 hours by default, and one that was issued without an end for ever', async () => {
+    const token = await machine().issue({})
+    const endless = newInvitationToken(secret, 'studio', {})
+    const issuedAt = Date.now()
+    using clock = vi.spyOn(Date, 'now').mockReturnValue(issuedAt + 23.9 * 3_600_000)
+    expect(await machine().admit(token, 'peer')).toBeUndefined()
+    clock.mockReturnValue(issuedAt + 24 * 3_600_000)
+    expect(await machine().admit(token, 'peer')).toContain('expired')
+    expect(await machine().admit(endless, 'peer')).toBeUndefined()
+  })
+
   test('refuses one that has expired, of another mesh, of another secret, or counted elsewhere, and says why', async () => {
     const brief = await machine().issue({ expiresInMs: 1_000 })
     expect(await machine().admit(brief, 'peer')).toBeUndefined()
