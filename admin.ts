@@ -11,9 +11,9 @@ export { leaveMesh } from './startup/root/leave-mesh.ts'
 export { residentRootOf, runResidentRoot, type ResidentRoot } from './startup/root/resident-root.ts'
 export { bannedMembers, banMember, unbanMember, type BanOptions } from './discovery/admission/ban-member.ts'
 export type { BannedMember } from './discovery/records/ban.ts'
-export type { Confirmations } from './discovery/admission/confirmations.ts'
+export type { Confirmations, RotateResult } from './discovery/admission/confirmations.ts'
 export { knownMeshes, type KnownMesh } from './discovery/admission/known-meshes.ts'
-export { rotateSecret, type RotateResult, type RotateOptions } from './discovery/admission/rotate-secret.ts'
+export { rotateSecret, type RotateOptions } from './discovery/admission/rotate-secret.ts'
 
 // # Grants
 // Rights that limit what a member may do. See docs/guides/guests.md#grants.

@@ -10,10 +10,10 @@ import { withMesh } from '../kit/mesh/with-mesh.ts'
 import { openOutput, type Output } from '../kit/output/output.ts'
 import type { Column } from '../kit/output/table.ts'
 import { shortId, visible } from '../kit/output/text.ts'
-import { drawRotation, rotateHere } from './rotate.ts'
+import { drawRotation, reportOf, rotateHere } from './rotate.ts'
 import type { MembershipOptions } from '../declare/membership.ts'
 
-/** Bans a member and optionally rotates the secret. Without a member, lists the bans. */
+/** Bans a member, which rotates the secret. Without a member, lists the bans. */
 export async function ban(member: string | undefined, options: MembershipOptions['ban']): Promise<number> {
   const { json, reason = '', rotate } = options
   const mesh = chooseMesh(options)
@@ -21,17 +21,17 @@ export async function ban(member: string | undefined, options: MembershipOptions
   const output = openOutput(json === true)
   await using _joined = await joinKnown(mesh)
   if (rotate === true && rootsCalled(member).length === 0) return await rotateWithoutBan(member, mesh, output)
-  const { member: banned, confirmed, unconfirmed } = await banMember(member, { reason })
-  const rotation = rotate === true ? await rotateHere(mesh, undefined) : undefined
-  const report = { banned, confirmed, unconfirmed }
-  if (output.json) await output.document(rotation === undefined ? report : { ...report, rotation })
+  const { member: banned, others, ...result } = await banMember(member, { reason })
+  const rotation = reportOf(mesh, result)
+  const { confirmed, unconfirmed } = rotation
+  if (output.json) await output.document({ banned, others, confirmed, unconfirmed, rotation })
   else {
     await output.line(`${visible(banned.name) || 'a member'} (${shortId(banned.id)}) is banned from mesh '${mesh}'`)
-    if (rotation !== undefined) for (const line of drawRotation(rotation)) await output.line(line)
-    else output.note(`it still knows the secret: 'greenroom rotate --mesh ${mesh}' keeps it out under other identities`)
+    if (others.length > 0)
+      await output.line(`its machine also runs ${others.map(visible).join(', ')}, which will lose access`)
+    for (const line of drawRotation(rotation)) await output.line(line)
   }
-  // The rotation's exchange also carries the ban.
-  await checkConfirmed(mesh, rotation ?? report, output)
+  await checkConfirmed(mesh, rotation, output)
   return EXIT.done
 }
 
@@ -48,7 +48,7 @@ async function rotateWithoutBan(member: string, mesh: string, output: Output): P
     `nobody was banned, because no root is called '${visible(member)}'. A machine that has only run commands needs no ban: the new secret shuts it out`,
   )
   output.note(
-    `these roots get the new secret: ${remaining.map(visible).join(', ') || 'none'}. If you meant one of them, ban that one with --rotate`,
+    `these roots get the new secret: ${remaining.map(visible).join(', ') || 'none'}. If you meant one of them, ban that one`,
   )
   if (output.json) await output.document({ banned: null, remaining, rotation })
   else for (const line of drawRotation(rotation)) await output.line(line)
@@ -73,7 +73,7 @@ export async function unban(member: string, options: MembershipOptions['unban'])
   if (output.json) await output.document({ unbanned, confirmed, unconfirmed })
   else {
     const who = `${visible(unbanned.name) || 'it'} (${shortId(unbanned.id)})`
-    await output.line(`${who} may come back to mesh '${mesh}', by a new invitation if the secret was changed since`)
+    await output.line(`${who} may come back to mesh '${mesh}', by a new invitation`)
   }
   await checkConfirmed(mesh, { confirmed, unconfirmed }, output, unbanned.id)
 }

@@ -1,4 +1,4 @@
-import { type Confirmations, rotateSecret } from '../../admin.ts'
+import { type Confirmations, type RotateResult, rotateSecret } from '../../admin.ts'
 import { describeOutdated } from '../../discovery/admission/follow-mount.ts'
 import { givenSecretFile } from '../../discovery/admission/secret-file.ts'
 import { checkConfirmed } from '../kit/mesh/check-confirmed.ts'
@@ -30,7 +30,10 @@ export async function rotate(options: MembershipOptions['rotate']): Promise<void
 
 /** Rotates the secret. This process must have joined the mesh as a root. */
 export async function rotateHere(mesh: string, overlapMs: number | undefined): Promise<RotateReport> {
-  const { epoch, confirmed, unconfirmed, until } = await rotateSecret(overlapMs === undefined ? {} : { overlapMs })
+  return reportOf(mesh, await rotateSecret(overlapMs === undefined ? {} : { overlapMs }))
+}
+
+export function reportOf(mesh: string, { epoch, confirmed, unconfirmed, until }: RotateResult): RotateReport {
   return { mesh, epoch, confirmed, unconfirmed, until: new Date(until).toISOString() }
 }
 

@@ -68,7 +68,7 @@ function declare(declaration: Declaration) {
       ])
       .option(
         '--expires <time>',
-        'how long the invitation is valid, such as 30m or 7d, or until when; default for ever, or 7d for a guest',
+        'how long the invitation is valid, such as 30m or 7d, or until when; default 24h, or 7d for a guest',
         readExpiry,
       )
       .option('--uses <number>', 'how many machines may use the invitation', readCount)
@@ -100,17 +100,19 @@ function declare(declaration: Declaration) {
       ])
       .option('--overlap <time>', 'how long the old secret stays valid, 1s to 1h; default 1m', readDuration),
     ban: declaration
-      .ofMesh('ban', 'bans a member and its descendants from the mesh; without an argument, lists the bans', [
-        'greenroom ban stolen-laptop --reason "stolen on Monday" --rotate',
-        'greenroom ban',
-      ])
+      .ofMesh(
+        'ban',
+        "bans a member's machine from the mesh, and replaces the secret; without an argument, lists the bans",
+        ['greenroom ban stolen-laptop --reason "stolen on Monday"', 'greenroom ban'],
+      )
       .argument('[member]', 'member name, peer id or id suffix; the member may be offline')
       .option('-r, --reason <words>', 'reason, shown in the list of bans')
-      .option('--rotate', 'also replaces the secret; otherwise the member could rejoin under a new identity'),
+      .option(
+        '--rotate',
+        'replaces the secret even if no root has that name, as for a machine that has only run commands',
+      ),
     unban: declaration
-      .ofMesh('unban', 'lifts a ban; if the secret has changed since, the member also needs a new invitation', [
-        'greenroom unban stolen-laptop',
-      ])
+      .ofMesh('unban', 'lifts a ban; the member also needs a new invitation', ['greenroom unban stolen-laptop'])
       .argument('<member>', 'member name, peer id or id suffix'),
     leave: declaration.ofMesh(
       'leave',

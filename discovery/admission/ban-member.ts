@@ -1,10 +1,10 @@
-import { GreenroomError, InvalidArgument, type ActorRef } from '../../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument, type ActorRef, showActor } from '../../node/errors/errors.ts'
 import { filterByIdEnd, filterByName, sameName } from '../../node/input/names.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { MAX_BAN_REASON, bannedMemberOf, type BannedMember } from '../records/ban.ts'
 import { currentDiscovery } from '../shell/discovery.ts'
-import type { Confirmations } from './confirmations.ts'
+import type { Confirmations, RotateResult } from './confirmations.ts'
 import { currentLedger } from './ledger-keeper.ts'
 import { isPeerId } from '../records/signing.ts'
 
@@ -20,36 +20,41 @@ export interface BanOptions {
 const BAN_OPTIONS: OptionTypes<BanOptions> = { reason: option.string(MAX_BAN_REASON) }
 
 /**
- * Bans a root and its descendants from a named mesh. Every root disconnects it, removes it from the registry and
- * refuses its peer id until {@link unbanMember}. Bans survive restarts; a mesh holds at most 1,024.
- *
- * The member still knows the mesh secret and could return under another identity. Call {@link rotateSecret} afterwards
- * to prevent that.
+ * Bans a root and its descendants from a named mesh, and replaces the secret as {@link rotateSecret} does,
+ * so that its machine cannot return under another identity. The other roots of that machine do not get the
+ * new secret, unless it is this machine. Earlier invitations of members become invalid.
+ * Bans survive restarts; a mesh holds at most 1,024.
  *
  * @param member a unique root name, any peer id, or at least the last 4 characters of a known one. Absent members stay
  *   known for 30 days
+ * @returns the ban and the rotation. `others` names the running roots that lose access with it
  * @throws InvalidArgument when it is this actor's own root, or not a root
- * @throws GreenroomError `UNKNOWN_MEMBER`, `TOO_MANY_BANS`, or `NO_LEDGER` outside a root of a named mesh
+ * @throws GreenroomError `UNKNOWN_MEMBER`, `TOO_MANY_BANS`, or `NO_LEDGER` outside a root of a named mesh.
+ *   `OLD_SECRET_MOUNTED` after the ban, when members have `GREENROOM_SECRET_FILE`: put a new secret into that file
  * @example
  * ```ts
  * await banMember('stolen-laptop', { reason: 'stolen on Monday' })
- * await rotateSecret()
  * ```
  */
 export async function banMember(
   member: string,
   options: BanOptions = {},
-): Promise<Confirmations & { readonly member: BannedMember }> {
+): Promise<RotateResult & { readonly member: BannedMember; readonly others: readonly string[] }> {
   const { reason = '' } = readOptions('banMember', options, BAN_OPTIONS)
   const keeper = currentLedger()
   const { id, name } = only(member, rootsCalled(member), 'root')
   if (id === currentDiscovery().self.id) throw new InvalidArgument('a root cannot ban itself: call this in another one')
-  const { ban, ...confirmations } = await keeper.setBan(id, name, true, reason)
-  return { member: bannedMemberOf(ban), ...confirmations }
+  await keeper.catchUp()
+  const { ban, ...rotation } = await keeper.ban(id, name, reason)
+  if (keeper.mountedSecrets.length === 0) return { member: bannedMemberOf(ban), ...rotation }
+  throw new GreenroomError(
+    'OLD_SECRET_MOUNTED',
+    `${showActor({ id, name })} is banned and the mesh has a new secret, but members mount the old one, which it knows. A machine that starts with that cannot join, and is open to the banned one: put one new random secret into the file in GREENROOM_SECRET_FILE on every member, or into their Kubernetes Secret`,
+  )
 }
 
 /**
- * Lifts a ban. The root rejoins at its next retry, but needs a new invitation if the secret was rotated meanwhile.
+ * Lifts a ban. The root's machine lacks the new secret, so it also needs a new invitation.
  *
  * @param member a name that is unique among banned members, a peer id, or a peer id suffix
  * @throws GreenroomError `UNKNOWN_MEMBER` when it is not banned, `NO_LEDGER` outside a root of a named mesh
@@ -57,7 +62,7 @@ export async function banMember(
 export async function unbanMember(member: string): Promise<Confirmations & { readonly member: BannedMember }> {
   const keeper = currentLedger()
   const { id, name } = only(member, matching(member, bannedMembers()), 'banned member')
-  const { ban, ...confirmations } = await keeper.setBan(id, name, false, '')
+  const { ban, ...confirmations } = await keeper.unban(id, name)
   return { member: bannedMemberOf(ban), ...confirmations }
 }
 

@@ -9,3 +9,11 @@ export interface Confirmations {
    */
   readonly unconfirmed: readonly string[]
 }
+
+/** The result of `rotateSecret`. */
+export interface RotateResult extends Confirmations {
+  /** How often the secret of this mesh has changed. */
+  readonly epoch: number
+  /** When this root stops accepting the old secret, in milliseconds since the epoch. */
+  readonly until: number
+}

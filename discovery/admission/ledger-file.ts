@@ -76,7 +76,7 @@ function text(bytes: Uint8Array): string {
 
 const base64 = v.map(v.string, (encoded) => new Uint8Array(Buffer.from(encoded, 'base64url')))
 const time = v.matching<number>('a time', Number.isFinite)
-const sighting = v.object({ since: time, last: time, name: v.lenient(v.string) })
+const sighting = v.object({ since: time, last: time, name: v.lenient(v.string), machine: v.lenient(v.string) })
 /** Earlier versions stored only the time last seen. */
 const lastSeen = v.map(time, (last): Sighting => ({ since: last, last }))
 

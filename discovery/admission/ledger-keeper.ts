@@ -16,14 +16,14 @@ import { rosterSaveDelayMs } from '../records/save-delay.ts'
 import type { Ban, SignedBan } from '../records/ban.ts'
 import type { Discovery, Observation } from '../shell/discovery.ts'
 import { oldSecretAdvice, renew } from './join-requests.ts'
-import type { Confirmations } from './confirmations.ts'
+import type { Confirmations, RotateResult } from './confirmations.ts'
 import { LedgerExchange } from './ledger-exchange.ts'
 import type { LedgerUpdate } from './ledger-messages.ts'
 import type { Ledger, LedgerPeer } from './ledger.ts'
 import type { MeshFiles } from './mesh-files.ts'
 import { proves } from '../records/secret-proof.ts'
 import type { ActorRecord } from '../records/record.ts'
-import { FutureRotation, type Rotation, type SignedRotation } from './rotation.ts'
+import { FutureRotation, OVERLAP_MS, type Rotation, type SignedRotation } from './rotation.ts'
 
 /** Maximum concurrent outbound exchanges. @limit Internal */
 const MAX_TELLING = 16
@@ -148,39 +148,47 @@ export class LedgerKeeper {
    * @param secret the new one; default a random one
    * @throws InvalidArgument when the overlap is out of bounds
    */
-  async rotate(
-    overlapMs: number,
-    secret?: Uint8Array,
-  ): Promise<Confirmations & { readonly epoch: number; readonly until: number }> {
-    const now = Date.now()
-    const { discovery, identity, self } = this.#options
-    const present = [...discovery.state.registry.roots()].filter((root) => this.#isMember(root))
-    const by = { id: self.id, name: self.name }
-    const ids = [self.id, ...present.map(({ peerId }) => peerId)]
-    const entry = this.ledger.rotate(overlapMs, ids, by, identity, now, secret)
-    this.#enforce([entry])
-    await this.#save()
-    const { epoch } = entry.rotation
-    discovery.report({ type: 'rotated', epoch, by })
-    return { ...(await this.#announce({ rotation: entry.rotation })), epoch, until: now + overlapMs }
+  async rotate(overlapMs: number, secret?: Uint8Array): Promise<RotateResult> {
+    return await this.#rotate(overlapMs, this.#presentMembers(), Date.now(), secret)
   }
 
-  /** Bans or unbans a member. */
-  async setBan(
-    peer: string,
-    name: string,
-    banned: boolean,
-    why: string,
-  ): Promise<Confirmations & { readonly ban: Ban }> {
-    const { identity, self } = this.#options
-    const by = { id: self.id, name: self.name }
-    // A running save may have read a new secret. Enforcing the ban would apply it, and it would never be reported.
-    this.#handleNews()
-    const entry = this.ledger.ban(peer, name, banned, why, by, identity, Date.now())
-    this.#enforce([entry])
+  /**
+   * Bans a root and changes the secret, in one step, so that its machine cannot return in between.
+   *
+   * @returns `others`: the names of that machine's other running roots, which do not get the new secret either
+   */
+  async ban(peer: string, name: string, why: string): Promise<RotateResult & { ban: Ban; others: string[] }> {
+    const { discovery, self } = this.#options
+    // Saving reads the bans that this machine's other programs have just made.
     await this.#save()
-    this.#reportBan(entry)
-    return { ...(await this.#announce({ subject: peer })), ban: entry.ban }
+    const present = this.#presentMembers()
+    const beside = this.ledger.rootsBeside(peer)
+    // This machine's roots read the new secret from its files.
+    const isOut = (id: string): boolean => id === peer || (beside.includes(id) && !beside.includes(self.id))
+    const others = present
+      .filter(isOut)
+      .filter((id) => id !== peer)
+      .map((id) => discovery.state.registry.get(id)!.name)
+    // `mayHaveLeaked` knows a ban's rotation by their common time.
+    const at = Math.max(Date.now(), (this.ledger.rotation?.rotation.at ?? 0) + 1)
+    const ban = this.#setBan(peer, name, true, why, at)
+    const rotation = await this.#rotate(
+      OVERLAP_MS,
+      present.filter((id) => !isOut(id)),
+      at,
+    )
+    return { ...rotation, unconfirmed: rotation.unconfirmed.filter((one) => !others.includes(one)), ban, others }
+  }
+
+  async unban(peer: string, name: string): Promise<Confirmations & { readonly ban: Ban }> {
+    const ban = this.#setBan(peer, name, false, '', Date.now())
+    await this.#save()
+    return { ...(await this.#announce({ subject: peer })), ban }
+  }
+
+  /** The ids of the secrets that the running roots have mounted. */
+  get mountedSecrets(): string[] {
+    return [...this.#options.discovery.state.registry.roots()].flatMap(({ adverts }) => adverts?.mount ?? [])
   }
 
   async close(): Promise<void> {
@@ -192,6 +200,32 @@ export class LedgerKeeper {
     clearTimeout(this.#withheldTimer)
     if (this.#saveTimer !== undefined || this.#sightingTimer !== undefined) void this.#save()
     await this.#saved
+  }
+
+  #presentMembers(): string[] {
+    const roots = [...this.#options.discovery.state.registry.roots()]
+    return roots.filter((root) => this.#isMember(root)).map(({ peerId }) => peerId)
+  }
+
+  async #rotate(overlapMs: number, present: string[], now: number, secret?: Uint8Array): Promise<RotateResult> {
+    const { discovery, identity, self } = this.#options
+    const by = { id: self.id, name: self.name }
+    const entry = this.ledger.rotate(overlapMs, [self.id, ...present], by, identity, now, secret)
+    this.#enforce([entry])
+    await this.#save()
+    const { epoch } = entry.rotation
+    discovery.report({ type: 'rotated', epoch, by })
+    return { ...(await this.#announce({ rotation: entry.rotation })), epoch, until: now + overlapMs }
+  }
+
+  #setBan(peer: string, name: string, banned: boolean, why: string, at: number): Ban {
+    const { identity, self } = this.#options
+    // A running save may have read a new secret. Enforcing the ban would apply it, and it would never be reported.
+    this.#handleNews()
+    const entry = this.ledger.ban(peer, name, banned, why, { id: self.id, name: self.name }, identity, at)
+    this.#enforce([entry])
+    this.#reportBan(entry)
+    return entry.ban
   }
 
   #onEvent(event: Observation): void {
@@ -214,7 +248,8 @@ export class LedgerKeeper {
   }
 
   #see(record: ActorRecord): void {
-    if (this.#isMember(record) && this.ledger.see(record.peerId, Date.now(), record.name)) this.#saveSighting()
+    const { peerId, name, seat } = record
+    if (this.#isMember(record) && this.ledger.see(peerId, Date.now(), name, seat?.id)) this.#saveSighting()
   }
 
   #seeAll(): void {

@@ -39,6 +39,8 @@ export interface Sighting {
   readonly last: number
   /** Its last known name. Earlier versions did not store it. */
   readonly name?: string | undefined
+  /** The id of its seat, which the roots of one state directory share. */
+  readonly machine?: string | undefined
 }
 
 /** The stored form of a ledger. */
@@ -134,16 +136,30 @@ export class Ledger {
   }
 
   /** Records a root that has proved that it knows the newest secret. Returns whether the ledger should be saved. */
-  see(peer: string, now: number, called?: string): boolean {
+  see(peer: string, now: number, called?: string, seat?: string): boolean {
     const before = this.#known.get(peer)
     const name = called ?? before?.name
+    const machine = seat ?? before?.machine
     this.#known.delete(peer)
-    this.#known.set(peer, { since: before?.since ?? now, last: now, ...(name === undefined ? {} : { name }) })
+    this.#known.set(peer, {
+      since: before?.since ?? now,
+      last: now,
+      ...(name && { name }),
+      ...(machine && { machine }),
+    })
     for (const [other, { last }] of this.#known) {
       if (this.#known.size <= MAX_ROSTER && now - last < KNOWN_MEMBER_MS) break
       this.#known.delete(other)
     }
-    return before === undefined || before.name !== name || now - before.last > KNOWN_MEMBER_MS / 30
+    if (before === undefined) return true
+    return before.name !== name || before.machine !== machine || now - before.last > KNOWN_MEMBER_MS / 30
+  }
+
+  /** The roots that were seen on the machine of a root, including that one. */
+  rootsBeside(peer: string): string[] {
+    const machine = this.#known.get(peer)?.machine
+    if (machine === undefined) return [peer]
+    return [...this.#known].filter(([, seen]) => seen.machine === machine).map(([id]) => id)
   }
 
   /** @throws GreenroomError `TOO_MANY_BANS` */
@@ -161,7 +177,7 @@ export class Ledger {
     if (this.mergeBan(signed)) return signed
     throw new GreenroomError(
       'TOO_MANY_BANS',
-      `${MAX_BANS} members of mesh '${this.mesh}' are banned: unban some, or rotate the secret and then unban all`,
+      `${MAX_BANS} members of mesh '${this.mesh}' are banned: unban the oldest, whom the new secret keeps out`,
     )
   }
 
@@ -173,8 +189,8 @@ export class Ledger {
     if (before === undefined && this.#bans.size >= MAX_BANS && !this.#makeRoom()) return false
     this.#bans.delete(peer)
     this.#bans.set(peer, signed)
-    // An unbanned member counts as a newcomer.
-    this.#known.delete(peer)
+    // The roots of a machine share their secret, so they all count as newcomers from now on, also after an unban.
+    for (const root of this.rootsBeside(peer)) this.#known.delete(root)
     return true
   }
 
@@ -256,6 +272,13 @@ export class Ledger {
     return this.#secretIds().includes(id) || this.#rotation?.rotation.ancestors.includes(id) === true
   }
 
+  /** Whether a banned member may know a secret. Only the last but one is clear, and only if no ban has replaced it. */
+  mayHaveLeaked(secret: Uint8Array): boolean {
+    if (this.isNewest(secret) || !this.hasHad(secret)) return false
+    const last = this.#rotation?.rotation
+    return this.banned.some(({ at }) => last?.ancestors[0] !== secretIdOf(secret) || at >= last.at)
+  }
+
   /** Adopts the secret of a local ledger that descends from this one. Returns whether it changed. */
   follow(later: Ledger, now: number): boolean {
     const signed = later.rotation
@@ -303,10 +326,10 @@ export class Ledger {
     this.#rotation = signed
     this.#roster = new Set(roster)
     if (this.isNewest(secret)) return
-    this.#former = [{ secret: this.#secret, replacedAt: now, until: now + overlapMs }, ...this.#former].slice(
-      0,
-      MAX_FORMER_SECRETS,
-    )
+    const until = now + overlapMs
+    // An older secret never outlasts a newer one.
+    const older = this.#former.map((one) => ({ ...one, until: Math.min(one.until, until) }))
+    this.#former = [{ secret: this.#secret, replacedAt: now, until }, ...older].slice(0, MAX_FORMER_SECRETS)
     this.#secret = secret
     // A peer first seen after the rotation may know only the old secret. It is added again once it proves the new one.
     for (const [peer, { since }] of this.#known)

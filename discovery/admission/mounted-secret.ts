@@ -69,10 +69,11 @@ export class MountedSecret {
 
   /**
    * Whether the file has changed to a secret that the mesh should take. A former secret counts only if it replaces the
-   * newest, as in a rollback. Otherwise the file lags behind the mesh.
+   * newest, as in a rollback, and no banned member knows it. Otherwise the file lags behind the mesh.
    */
   isNews(ledger: Ledger): boolean {
     if (this.#previous === undefined || this.#previous === secretIdOf(this.secret)) return false
+    if (ledger.mayHaveLeaked(this.secret)) return false
     return this.#previous === secretIdOf(ledger.newest) || !ledger.hasHad(this.secret)
   }
 

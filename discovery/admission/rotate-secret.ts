@@ -1,7 +1,7 @@
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import type { Milliseconds } from '../../node/scopes/times.ts'
-import type { Confirmations } from './confirmations.ts'
+import type { RotateResult } from './confirmations.ts'
 import { currentLedger } from './ledger-keeper.ts'
 import { MAX_OVERLAP_MS, MIN_OVERLAP_MS, OVERLAP_MS } from './rotation.ts'
 
@@ -13,14 +13,6 @@ export interface RotateOptions {
 
 const ROTATE_OPTIONS: OptionTypes<RotateOptions> = {
   overlapMs: option.orDuration(option.integer(MIN_OVERLAP_MS, MAX_OVERLAP_MS)),
-}
-
-/** The result of {@link rotateSecret}. */
-export interface RotateResult extends Confirmations {
-  /** How often the secret of this mesh has changed. */
-  readonly epoch: number
-  /** When this root stops accepting the old secret, in milliseconds since the epoch. */
-  readonly until: number
 }
 
 /**

@@ -11,15 +11,24 @@ export interface Adverts {
    * the others. A record that has no room leaves it out.
    */
   readonly relay?: 'resident' | 'on' | 'off' | undefined
+  /** The id of the secret in its `GREENROOM_SECRET_FILE`. A record that has no room leaves it out. */
+  readonly mount?: string | undefined
 }
 
 export const NO_ADVERTS: Adverts = { publishes: new Uint8Array() }
 
 /** The entries for a record's list of keys. */
-export function advertEntries({ publishes, awaits, revocations, relay }: Adverts): [key: string, value: unknown][] {
+export function advertEntries({
+  publishes,
+  awaits,
+  revocations,
+  relay,
+  mount,
+}: Adverts): [key: string, value: unknown][] {
   const entries: [string, unknown][] = [['publishes', publishes === true ? true : Buffer.from(publishes)]]
   if (awaits !== undefined) entries.push(['awaits', awaits === true ? true : Buffer.from(awaits)])
   if (revocations !== undefined) entries.push(['revocations', Buffer.from(revocations)])
   if (relay !== undefined) entries.push(['relay', relay])
+  if (mount !== undefined) entries.push(['mount', mount])
   return entries
 }

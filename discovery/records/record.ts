@@ -215,6 +215,7 @@ const metaShape = v.pipe(
       v.tuple({ id: v.utf8(1, recordLimits.nameBytes), turn: v.count, join: v.oneOf('none', 'others', 'late', 'own') }),
     ),
     relay: v.lenient(v.oneOf('resident', 'on', 'off')),
+    mount: v.lenient(v.utf8(1, recordLimits.nameBytes)),
   }),
 )
 
@@ -254,6 +255,7 @@ function readFields(fields: unknown): ActorRecord {
     awaits,
     revocations,
     relay,
+    mount,
     modules: moreModules,
     kinds,
     ...said
@@ -270,7 +272,13 @@ function readFields(fields: unknown): ActorRecord {
     ...(profile !== undefined && { profile }),
     ...(seat !== undefined && { seat }),
     ...(publishes !== undefined && {
-      adverts: { publishes, ...(awaits && { awaits }), ...(revocations && { revocations }), ...(relay && { relay }) },
+      adverts: {
+        publishes,
+        ...(awaits && { awaits }),
+        ...(revocations && { revocations }),
+        ...(relay && { relay }),
+        ...(mount && { mount }),
+      },
     }),
   }
 }

@@ -39,7 +39,7 @@ export function namedMesh(files: MeshFiles): FeatureHooks {
       runtime.atEnd(() => keeper.close())
       addRefusal(runtime, () => (keeper.hasJoinedTooLate ? 'the mesh has replaced its secret' : undefined))
       const isShutOut = (): boolean => whyRefused(runtime) !== undefined
-      if (files.mount !== undefined) runtime.atEnd(followMount(files.mount, keeper, isShutOut))
+      if (files.mount !== undefined) runtime.atEnd(followMount(files.mount, keeper, discovery, isShutOut))
       const book = await AddressBook.open({ path: files.addresses, discovery, rendezvous: files.rendezvous })
       runtime.atEnd(() => book.close())
       runtime.atEnd(redialKnownRoots({ network, discovery, book }))

@@ -1,6 +1,7 @@
 import { chmodSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
+import { secretIdOf } from '../../../discovery/records/secret-proof.ts'
 import { expectMembers, secretOf, STOLEN } from '../../cli/support/reboot.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -118,6 +119,44 @@ describe('a running mesh', () => {
     await Promise.all([seed, latePeer, intruderPeer].map(async (peer) => await peer.stop()))
   })
 
+  // Security: Return when a mounted secret is rolled back
+  test('fails a ban, also from a machine without a mount, and does not go back to the secret that has leaked', async () => {
+    const [leaked, next] = [newSecret(), newSecret()]
+    const a = pod('a', leaked)
+    const seed = await a.machine.up('a')
+    const laptop = new Machine(join(runtime.path, 'laptop'))
+    await laptop.run('join', await a.machine.invite(seed))
+    expect(await laptop.fail('ban', STOLEN)).toContain('GREENROOM_SECRET_FILE')
+    expect(await a.machine.run('ban')).toContain(STOLEN)
+    expect(secretOf(a.machine)).not.toBe(leaked)
+    a.mount.update(next)
+    await untilAllHave(next, a)
+    const mark = (): string => readFileSync(join(a.machine.runtime, 'mounted'), 'utf8')
+    await eventually('the mount is noted', () => mark().includes(secretIdOf(Buffer.from(next, 'hex'))))
+    a.mount.update(leaked)
+    await eventually('the rollback is noted', () => mark().includes(secretIdOf(Buffer.from(leaked, 'hex'))))
+    expect(secretOf(a.machine)).toBe(next)
+    await seed.stop()
+  })
+
+  test('follows a rollback that only a pod which has ended could see, and takes in the new pod', async () => {
+    const [first, second] = [newSecret(), newSecret()]
+    const a = pod('a', first)
+    const seed = await a.machine.up('a')
+    const early = pod('early', first, seed)
+    const earlyPeer = await early.machine.up('early')
+    early.mount.update(second)
+    await untilAllHave(second, a)
+    const late = pod('late', first, seed)
+    const latePeer = await late.machine.up('late')
+    await latePeer.program.waitForLine('joined too late', 20_000)
+    await earlyPeer.stop()
+    await seed.program.waitForLine('the mesh returns', 40_000)
+    await untilAllHave(first, a, late)
+    expect(JSON.parse(await a.machine.run('rotate', '--json'))).toMatchObject({ confirmed: ['a', 'late'] })
+    await Promise.all([seed.stop(), latePeer.stop()])
+  })
+
   test('keeps its secret while the mount holds something else, and says so once', async () => {
     const [first, next] = [newSecret(), newSecret()]
     const a = pod('a', first)
@@ -139,14 +178,15 @@ describe('a stopped machine', () => {
     const seed = await a.machine.up('a')
     const b = pod('b', first, seed)
     const before = await b.machine.up('b')
-    await b.machine.run('ban', STOLEN)
+    await b.machine.fail('ban', STOLEN)
     await before.stop()
+    const rotated = secretOf(a.machine)
     b.mount.update(other)
     const after = await b.machine.up('b', before)
     await after.program.waitForLine(`${b.mount.file} has changed`)
     await after.program.waitForLine(/accepts none of this actor's secrets.*put one new random secret into/, 20_000)
     expect(after.id).toBe(before.id)
-    expect([secretOf(a.machine), secretOf(b.machine)]).toEqual([first, other])
+    expect([secretOf(a.machine), secretOf(b.machine)]).toEqual([rotated, other])
     expect(readFileSync(join(b.machine.state, 'studio.ledger.json'), 'utf8')).not.toContain('"bans":[]')
     await Promise.all([seed.stop(), after.stop()])
   })

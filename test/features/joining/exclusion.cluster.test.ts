@@ -17,13 +17,19 @@ expectNothingLeft()
 
 describe('banMember', () => {
   // Security: Stay or return after a ban
-  test('cuts a member off everywhere, over restarts, until unbanMember lets it back', async () => {
+  test('cuts a member off everywhere, over restarts, until it is unbanned and invited', async () => {
     const { paths } = machines(runtime.path, 3)
     const [here = '', there = '', elsewhere = ''] = paths
     await operate(here, async () => {
       const [first, ill] = await Promise.all([startOn(there, 'one', ['ann']), startOn(elsewhere, 'ill', ['its child'])])
       let one = first
       await eventually('all see all', async () => (await sees(one, 'its child')) && (await sees(ill, 'ann')))
+      const inviteIll = async (): Promise<void> => {
+        const addresses = currentActor().addresses.filter((address) => address.includes('/tcp/'))
+        const invitation = await invite('hosts', { addresses })
+        await on(elsewhere, async () => void (await acceptInvitation(invitation)))
+      }
+      await inviteIll()
       const events: DiscoveryEvent[] = []
       const hear = async (): Promise<void> => {
         for await (const event of discovery.events()) {
@@ -57,10 +63,37 @@ describe('banMember', () => {
       expect(await sees(one, 'ill')).toBe(false)
 
       await unbanMember('ill')
+      await inviteIll()
       await listening
       expect(events.map(({ type }) => type)).toEqual(['banned', 'unbanned'])
       await eventually('it is back', async () => (await sees(one, 'ill')) && (await sees(again, 'operator')), 30_000)
       await again.leave()
+      await one.leave()
+    })
+  })
+
+  // Security: Get the new secret through another root of its machine
+  test('gives the new secret to no root of that machine, whether it runs or not', async () => {
+    const { paths, secret } = machines(runtime.path, 3)
+    const [here = '', there = '', laptop = ''] = paths
+    await operate(here, async () => {
+      const one = await startOn(there, 'one')
+      const [ill, running, absent] = [
+        await startOn(laptop, 'ill'),
+        await startOn(laptop, 'app'),
+        await startOn(laptop, 'job'),
+      ]
+      await eventually('all are seen', async () => (await sees(one, 'job')) && (await findActor('job')) !== undefined)
+      await absent.leave()
+      expect(await banMember('ill')).toMatchObject({ epoch: 1, others: ['app'], confirmed: ['one'], unconfirmed: [] })
+      await eventually('the other has saved it', () => secretOf(there).equals(secretOf(here)))
+      const join = one.addresses.filter((address) => address.includes('/tcp/'))
+      const back = await startMember({ name: 'job', runtimeDir: laptop, identity: 'kept', listen, join })
+      expect(back.id).toBe(absent.id)
+      for (const root of [running, back])
+        await eventually('it is told', () => root.output.includes("'greenroom invite --mesh hosts'"), 30_000)
+      expect([secretOf(laptop).equals(secret), secretOf(here).equals(secret)]).toEqual([true, false])
+      await Promise.all([ill, running, back].map(async (root) => await root.leave()))
       await one.leave()
     })
   })

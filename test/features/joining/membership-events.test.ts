@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { STOLEN } from '../../cli/support/reboot.ts'
 import { currentLedger } from '../../../discovery/admission/ledger-keeper.ts'
 import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import { findActor, waitForActor } from '../../../index.ts'
@@ -22,7 +23,7 @@ test('another root reports a ban, an unban and a rotation with their author', as
     const events = []
     for await (const event of discovery.events()) {
       if (['banned', 'unbanned', 'rotated'].includes(event.type)) events.push(event)
-      if (event.type === 'rotated') break
+      if (event.type === 'unbanned') break
     }
     return events
   })
@@ -30,11 +31,10 @@ test('another root reports a ban, an unban and a rotation with their author', as
     for (const name of ['witness', 'suspect']) await waitForActor(name)
     await banMember(id)
     await unbanMember(id)
-    await rotateSecret()
   })
   const by = { id: operator.id, name: 'operator' }
   expect(await within('the events', heard)).toMatchObject(
-    ['banned', 'unbanned', 'rotated'].map((type) => ({ type, by })),
+    ['banned', 'rotated', 'unbanned'].map((type) => ({ type, by })),
   )
 })
 
@@ -56,6 +56,8 @@ async function startRoots(mesh: TestMesh) {
   const witness = await mesh.startActor('witness', { machine: 'shared' })
   const [suspect, other] = [await mesh.startActor('suspect'), await mesh.startActor('other')]
   await witness.act(() => Promise.all([waitForActor('suspect'), waitForActor('other')]))
+  // This saves at once. A later save of the arrivals could overwrite what the operator has just written.
+  await witness.act(() => currentLedger().unban(STOLEN, ''))
   return { operator, witness, suspect, other }
 }
 
@@ -71,7 +73,6 @@ test.each([
   {
     using _partition = cutOff(operator)
     announced.push(operator.act(() => banMember(suspect.id)))
-    announced.push(operator.act(() => rotateSecret()))
     await eventually('the operator has saved both', () => made.changes.length === 2)
     await witness.act(damage)
     announced.push(witness.act(() => banMember(other.id)))
@@ -81,7 +82,7 @@ test.each([
   await Promise.all(announced)
   await operator.act(() => unbanMember(suspect.id))
   await within('the unban', Promise.all([made.ended, heard.ended]))
-  const all = ['banned by operator', 'banned by witness', 'rotated by operator']
+  const all = ['banned by operator', 'banned by witness', 'rotated by operator', 'rotated by witness']
   expect([made.changes.toSorted(), heard.changes.toSorted()]).toEqual([all, all])
 })
 
@@ -108,5 +109,11 @@ test('a root reports a rotation that a save has just read, although it bans a me
   await Promise.all(announced)
   await witness.act(() => unbanMember(suspect.id))
   await within('the unban', Promise.all([made.ended, heard.ended]))
-  expect(heard.changes.toSorted()).toEqual(['banned by witness', 'banned by witness', 'rotated by operator'])
+  expect(heard.changes.toSorted()).toEqual([
+    'banned by witness',
+    'banned by witness',
+    'rotated by operator',
+    'rotated by witness',
+    'rotated by witness',
+  ])
 })
