@@ -1,4 +1,5 @@
 import { gatewayLinkOf } from '../../features/guest/feature.ts'
+import { areaLog } from '../../node/actor/log.ts'
 import { showKey } from '../../node/actor/show-key.ts'
 import { Condition } from '../../node/async/condition.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
@@ -15,7 +16,6 @@ import { decode } from '../../rpc/codec/codec.ts'
 import { isQuery } from '../kind/address.ts'
 import type { EntityCallOptions } from '../kind/entity-types.ts'
 import {
-  type CallingStep,
   type CallOrder,
   ENTITY_CALL_MS,
   type Envelope,
@@ -25,6 +25,7 @@ import {
   PRESENCE,
   type QueryRequest,
   READ,
+  type Refusal,
   type Reply,
   type WATCH,
 } from '../kind/protocol.ts'
@@ -34,7 +35,7 @@ import type { KindReplicas } from '../routing/kind-replicas.ts'
 import { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { pack, pathOf } from '../store/format.ts'
 import { StoreFailed } from '../store/store.ts'
-import { Invocation, newId } from '../transaction/invocation.ts'
+import { Invocation, newId, type Place } from '../transaction/invocation.ts'
 import { trackSelfWait } from '../workflow/self-waits.ts'
 import { Attempts, refusalKeyOf } from './attempts.ts'
 import { routed } from './choose-view.ts'
@@ -60,7 +61,7 @@ interface CallRequest {
   readonly parent?: Invocation | undefined
   /** The call's idempotency id. */
   readonly id?: string | undefined
-  readonly step?: CallingStep | undefined
+  readonly place?: Place | undefined
   /** Set if the call starts a run, except for a user. */
   readonly starter: Starter | undefined
   readonly startOrder: StartOrder | undefined
@@ -114,10 +115,11 @@ export class EntityClient {
     const parent = Invocation.current()
     const id = options.id ?? (options.fresh === true ? undefined : parent?.idOf(target.path, name, args))
     const requests = parent?.of.step
-    const step = id === undefined ? undefined : requests?.countCall(target.path, name, id)
     const starter = this.starterOf(target.kind, name)
+    // An id, or the key of a run, makes a call commit once whatever its arguments.
+    const place = id === undefined ? undefined : parent?.takePlace(target.path, name, id, !options.id && !starter)
     const send = (startOrder?: StartOrder): Promise<unknown> =>
-      this.call(target, { name, args, parent, id, step, starter, startOrder }, options)
+      this.call(target, { name, args, parent, id, place, starter, startOrder }, options)
     const call = starter === undefined ? send : (): Promise<unknown> => starter.inOrder(send)
     return requests === undefined ? call() : requests.retryThroughOutage(call, id !== undefined && mayWait(options))
   }
@@ -137,7 +139,8 @@ export class EntityClient {
   }
 
   /** Makes the attempts of one call. round.ts decides what follows each, so that the call commits once. */
-  async call({ kind, key, path }: Target, request: CallRequest, options: Options): Promise<unknown> {
+  async call(target: Target, request: CallRequest, options: Options): Promise<unknown> {
+    const { kind, key, path } = target
     const { name, args, parent, starter, startOrder, unanswered } = request
     const functionId = `${kind}#${name}`
     const chain = parent?.chainTo(path) ?? []
@@ -149,6 +152,7 @@ export class EntityClient {
     let expires = unanswered?.expires ?? 0
     if (round.isRepeat) attempts.countUnanswered()
     let { order } = options
+    let changed: Refusal
     parent?.waits.push(path)
     try {
       // A nested call commits by itself, so it must not follow from a state that may yet be refused.
@@ -186,6 +190,10 @@ export class EntityClient {
           if (options.id === undefined) reportToParent(parent, functionId, reply[1])
           return reply[0]
         }
+        if (reply?.code === 'CHANGED_CALL') {
+          changed = reply
+          break
+        }
         if (reply?.code === 'EXPIRED') this.#recordPurged(kind, reply.purged)
         const next = afterReply(round, reply)
         round = next.round
@@ -201,6 +209,7 @@ export class EntityClient {
       parent?.waits.splice(parent.waits.indexOf(path), 1)
       scope.close()
     }
+    return await this.call(target, { ...request, place: await parent!.swapPlace(changed) }, options)
   }
 
   /** When a new receipt may be purged: after the call's timeout, and later than all that the store has purged. */
@@ -400,7 +409,11 @@ function asSentBefore([token, after, closes]: CallOrder): CallOrder {
 /** Lets the calling function warn that its earlier attempt has made this call already, or a different call in its place. */
 function reportToParent(parent: Invocation | undefined, functionId: string, isEarlier: boolean | undefined): void {
   if (isEarlier === true) parent?.skipped.push(functionId)
-  if (isEarlier === false) parent?.of.step?.warnOfOtherCall(functionId)
+  // The run or the replica is from before the refusal of such calls.
+  if (isEarlier === false)
+    areaLog('store').warn(
+      `the step '${parent?.of.name}' has committed ${functionId} again with other arguments: use with({ id })`,
+    )
 }
 
 /** Whether a step's request may wait for the end of an outage. A request with its own timeout or signal may not. */
@@ -409,11 +422,12 @@ function mayWait({ timeoutMs, signals }: Options): boolean {
 }
 
 /** The idempotency id of an envelope, with its receipt's expiry. @param expires the expiry of the round's receipt */
-function idOfEnvelope({ id, parent, step }: CallRequest, options: Options, expires: number): Envelope[5] {
+function idOfEnvelope({ id, parent, place }: CallRequest, options: Options, expires: number): Envelope[5] {
   if (id === undefined) return null
   const sentAt = expires - (options.timeoutMs ?? ENTITY_CALL_MS)
   const wanted = options.id === undefined ? parent!.of.rerunsUntil : sentAt + IDEMPOTENT_MS
   // The parent may have begun before the clock was set back.
   const idExpires = Math.max(expires, Math.ceil(Math.min(wanted, sentAt + 2 * IDEMPOTENT_MS)))
-  return step === undefined ? [id, idExpires] : [id, idExpires, step]
+  if (place?.mark !== undefined) return [id, idExpires, place.step, place.mark]
+  return place?.step === undefined ? [id, idExpires] : [id, idExpires, place.step]
 }

@@ -41,7 +41,8 @@ const startSenders = new LazyState<StartSender>(async () => (await import('./sta
  * Declares a workflow: an async function whose runs survive crashes and deploys, and whose children cannot outlive it.
  *
  * A run goes on by calling the function again, and giving it the stored results of its operations. So **all effects, clocks
- * and random numbers belong in `flow.step`**. See docs/guides/workflows.md.
+ * and random numbers belong in `flow.step`**. If the function's own text reads the clock or a random value elsewhere,
+ * `start` throws `InvalidArgument`. See docs/guides/workflows.md.
  *
  * A workflow cannot take over the name of a kind that has stored keys.
  *

@@ -80,9 +80,8 @@ export interface Self<State> {
    * as `retries` says.
    *
    * @param name up to 256 bytes; it replaces this entity's timer of that name
-   * @param when a `Date`, or a delay in milliseconds, up to 100 years from now. A time in the past means at once. A
-   *   delay that looks like a timestamp is logged as a warning.
-   * @throws InvalidArgument if `when` is neither
+   * @param when a `Date`, or a delay in milliseconds, up to 100 years from now. A time in the past means at once.
+   * @throws InvalidArgument if `when` is neither, or is a number within ten years of the present timestamp
    */
   setTimer<Args extends unknown[]>(
     name: string,
@@ -116,7 +115,8 @@ export interface EntityCallOptions {
   readonly id?: string
   /**
    * Makes a nested call run each time that its outer function does. It can then commit more than once. An `id` overrides
-   * this. Default: false, so a repeat gets the result of the first run, and changes nothing.
+   * this. Default: false, so a repeat gets the result of the first run, and changes nothing. A repeat with other
+   * arguments makes its workflow's run `stuck`, or parks its timer.
    */
   readonly fresh?: boolean
   /** Milliseconds that a cancel waits for the function's clean-up, before it goes on with a warning. Default: 1,000. */

@@ -43,7 +43,7 @@ export type CallOrder = readonly [
   isNew: boolean,
 ]
 
-/** The step that makes a call. `place` counts its attempt's calls of the same function and key, from 1. */
+/** The step that makes a call. `place` counts its attempt's calls of the same function and key from 1, or is 0 for none. */
 export type CallingStep = readonly [workflow: string, key: string, runId: string, stepId: string, place: number]
 
 /** The first argument of a call that its caller has routed. */
@@ -57,8 +57,8 @@ export type Envelope = readonly [
   expires: number,
   /** Whether an earlier attempt of the round may have committed, or still may. */
   isRepeat: boolean,
-  /** An idempotency id, and when its receipt may be purged. */
-  id: readonly [id: string, expires: number, step?: CallingStep] | null,
+  /** An idempotency id, and when its receipt may be purged. A guarded call has `mark`: the id of its place, or '' for none. */
+  id: readonly [id: string, expires: number, step?: CallingStep | undefined, mark?: string] | null,
   /** The paths that the outer calls of a nested call have locked. */
   chain: readonly string[],
   /** Only for a page's call, which has an `id` too. */
@@ -79,6 +79,7 @@ export interface Refusal {
    * - `EXPIRED`: the store has purged receipts up to `purged`, which is past the expiry of this round's receipt.
    * - `UNAVAILABLE`: the store failed for now, and the attempt may have committed.
    * - `STORE_FAILED`: like `UNAVAILABLE`, but the failure is not transient.
+   * - `CHANGED_CALL`: the call `earlier` has committed in this call's place, or else a nested call was refused for that.
    * - `CLOSED`: this replica's code has no `allow`, and so serves no user.
    * - `NOT_ALLOWED`: `allow` has refused the user.
    * - `UNREADABLE`: `view` has failed, or a migration in a feed.
@@ -94,6 +95,7 @@ export interface Refusal {
     | 'EXPIRED'
     | 'UNAVAILABLE'
     | 'STORE_FAILED'
+    | 'CHANGED_CALL'
     | 'CLOSED'
     | 'NOT_ALLOWED'
     | 'UNREADABLE'
@@ -104,6 +106,7 @@ export interface Refusal {
     | 'STATE_TOO_NEW'
   readonly message: string
   readonly purged?: number
+  readonly earlier?: string
 }
 
 /**
@@ -157,6 +160,7 @@ export function checkEnvelope(sent: readonly unknown[]): asserts sent is Envelop
     typeof isRepeat === 'boolean' &&
     (id === null ||
       (Array.isArray(id) && Number.isSafeInteger(id[1]) && (id[2] === undefined || isCallingStep(id[2])))) &&
+    (!id?.[3] || isToken(id[3])) &&
     Array.isArray(chain) &&
     chain.length <= MAX_NESTED_CALLS &&
     chain.every((path) => typeof path === 'string') &&

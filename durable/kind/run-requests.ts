@@ -15,6 +15,8 @@ export interface Parent {
   readonly child: string
   /** Set if the parent was retried. */
   readonly generation?: number
+  /** The parent's `isStrict`, which the child inherits. */
+  readonly isStrict?: boolean | undefined
 }
 
 /** A start's place among its caller's starts, as it is sent and stored. start-order.ts packs and unpacks it, and has the rules. */

@@ -218,7 +218,7 @@ export class Attempt {
     const { path, id: callId } = timer
     const rerunsUntil = this.#context.receiptTime() + IDEMPOTENT_MS
     const args = currentArguments(this.work, body)
-    return { kind: kindOf(this.work), key, path, name, args, callId, rerunsUntil, chain: [], timer }
+    return { kind: kindOf(this.work), key, path, name, args, callId, rerunsUntil, chain: [], timer, isGuarded: true }
   }
 
   #resultOfError(scope: CallScope, error: unknown, claim: TimerEntry): AttemptResult {
@@ -253,6 +253,8 @@ async function resultOfCommit(
 ): Promise<AttemptResult> {
   const { reply, failure, settled, wasAsync } = outcome
   const refusal = settled === undefined ? (reply as Refusal) : await settled
+  if (refusal?.code === 'CHANGED_CALL')
+    return { type: 'failed', failure: { code: refusal.code, text: `it ${refusal.message}` }, claim }
   if (refusal !== undefined && refusal.code !== 'STORE_FAILED' && !needsClaim(work)) return { type: 'refused', refusal }
   // A send without a hold may have begun on an outdated row, which also excuses its error.
   if (refusal?.code === 'STALE' && !hasHold && wasAsync !== true) return { type: 'discarded', refusal, claim }

@@ -20,8 +20,9 @@ export interface Failure {
    * - `REFUSED`: the store has not taken its changes.
    * - `INTERRUPTED`: the replica ended or fell silent during the attempt.
    * - `MISSING_CODE`: no replica has the function, or a migration. It uses no attempt.
+   * - `CHANGED_CALL`: a nested call would commit again with other arguments. It parks the timer, also with an `otherwise`.
    */
-  readonly code: 'ERROR' | 'REFUSED' | 'INTERRUPTED' | 'MISSING_CODE'
+  readonly code: 'ERROR' | 'REFUSED' | 'INTERRUPTED' | 'MISSING_CODE' | 'CHANGED_CALL'
   readonly text: string
   /** What the function has thrown, if anything. */
   readonly thrown?: { readonly error: unknown }
@@ -92,6 +93,8 @@ export function afterFailure(work: Work, timer: TimerEntry, failure: Failure, no
   const next = (type: 'due' | 'lacksCode' | 'givenUp', delayMs: number): TimerEntry =>
     withStatus({ ...timer, attempts }, { type, at: now + delayMs, lastError })
   if (failure.code === 'MISSING_CODE') return next('lacksCode', defaultDelayMs(attempts))
+  const parked = withStatus({ ...timer, attempts }, { type: 'parked', lastError })
+  if (failure.code === 'CHANGED_CALL') return parked
 
   const retry = retryOf(work)
   // After the last attempt, only the change to the function `otherwise` can have failed.
@@ -99,7 +102,7 @@ export function afterFailure(work: Work, timer: TimerEntry, failure: Failure, no
   const wasLast = attempts >= retry.attempts
   const delayMs = wasLast ? false : delayAfter(work, failure, attempts)
   if (delayMs !== false) return next('due', delayMs)
-  if (retry.otherwise === undefined) return withStatus({ ...timer, attempts }, { type: 'parked', lastError })
+  if (retry.otherwise === undefined) return parked
   return next(wasLast ? 'due' : 'givenUp', 0)
 }
 

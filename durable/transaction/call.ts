@@ -34,6 +34,8 @@ export interface Call extends InvokedCall {
   readonly idReceipt?: Receipt | undefined
   /** Set if a workflow's step has called. */
   readonly records?: StepRecords | undefined
+  /** The receipt that marks the call's place. Its result is the call's id. */
+  readonly mark?: StoredReceipt | undefined
   /** Whether an earlier attempt of its round may have committed, or still may. */
   readonly isRepeat?: boolean
   /** Set if a page keeps its calls in order. */
@@ -65,6 +67,9 @@ export function callOf(
   const callId = withId?.[0] ?? roundId
   const order = envelope[7] && orderOf(envelope[7], user)
   const records = withId?.[2] && new StepRecords(withId[2], { path, name, callId })
+  const mark = withId?.[3]
+    ? { id: `m${withId[3]}#${name}`, expires: rerunsUntil, result: Buffer.from(callId) }
+    : undefined
   const startOrder = kind.workflow !== undefined && isStartOrder(envelope[8]) ? envelope[8] : undefined
   return {
     kind,
@@ -79,6 +84,8 @@ export function callOf(
     receipt,
     idReceipt,
     records,
+    mark,
+    isGuarded: withId?.[3] !== undefined,
     isRepeat,
     order,
     startOrder,

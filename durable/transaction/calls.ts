@@ -13,7 +13,7 @@ import { IdleCache, type Row, rowOf } from './cache.ts'
 import { followsKnownToken, lookUpOrder, recordToken } from './call-order.ts'
 import type { Call } from './call.ts'
 import { FunctionRun } from './function-run.ts'
-import { receiptsToWrite, replyFromReceipts } from './receipts.ts'
+import { receiptsToWrite, refuseChanged, replyFromReceipts } from './receipts.ts'
 import { type Changes, refuseNewer, shownStateOf, stateOf, type TransactionContext } from './transaction.ts'
 import { refuseUser } from './user-access.ts'
 
@@ -30,7 +30,12 @@ export interface Outcome {
 }
 
 /** What the store has for a call. Only a repeat with an idempotency id needs a separate load for its round's receipt. */
-type Found = readonly [ofRound: StoreResult | undefined, loaded: StoreResult, ofStep: Uint8Array | undefined]
+type Found = readonly [
+  ofRound: StoreResult | undefined,
+  loaded: StoreResult,
+  ofStep: Uint8Array | undefined,
+  ofMark: StoreResult | undefined,
+]
 
 export interface CallsOptions extends Omit<CommitListener, 'release'> {
   readonly store: Store
@@ -210,11 +215,16 @@ export class Calls {
   ): Outcome {
     // The store has refused an earlier call's changes while the function ran on them.
     if (activation.row !== row) return { reply: STALE }
+    if (reply !== undefined && !isAnswer(reply)) return { reply }
     // Without changes, only an async function can have had an effect.
-    const records = result && (changes !== undefined || wasAsync) ? call.records?.toWrite(result) : undefined
-    const settled = this.commits.add(activation, changes, receiptsToWrite(call, result), records)
+    const hasEffect = result !== undefined && (changes !== undefined || wasAsync)
+    const records = hasEffect ? call.records?.toWrite(result) : undefined
+    const receipts = receiptsToWrite(call, result)
+    // A step's records have a mark that lasts longer.
+    if (hasEffect && call.mark !== undefined && !records?.length) receipts.push(call.mark)
+    const settled = this.commits.add(activation, changes, receipts, records)
     if (call.order !== undefined && result !== undefined) recordToken(row, call.order)
-    const isOther = records !== undefined && call.records!.differsFromEarlierAttempt
+    const isOther = records !== undefined && call.records!.earlierId !== undefined
     return { reply: isOther ? asOtherCall(reply!) : reply, failure, settled, wasAsync }
   }
 
@@ -230,9 +240,10 @@ export class Calls {
       scope.throwIfCancelled()
       return storeRefusal(error)
     }
-    const [ofRound, loaded, ofStep] = found
+    const [ofRound, loaded, ofStep, ofMark] = found
     activation.row = loaded.rev === knownRev ? known! : rowOf(loaded)
-    return replyFromReceipts(call, ofStep ? { ...loaded, receipt: loaded.receipt ?? ofStep } : loaded, ofRound)
+    const reply = replyFromReceipts(call, ofStep ? { ...loaded, receipt: loaded.receipt ?? ofStep } : loaded, ofRound)
+    return reply ?? (ofMark && refuseChanged(call, ofMark))
   }
 
   /** Waits for another replica's attempt, which would have to run again if this call changed its row. */
@@ -246,14 +257,15 @@ export class Calls {
   }
 
   /** Asks the store for a call's row, and for the receipts that decide whether it runs. */
-  #read({ path, receipt, idReceipt, isRepeat, records }: Call, knownRev: number | undefined): Promise<Found> {
+  #read({ path, receipt, idReceipt, isRepeat, records, mark }: Call, knownRev: number | undefined): Promise<Found> {
     const roundId = isRepeat === true ? receipt!.id : undefined
     const needsTwoReceipts = idReceipt !== undefined && roundId !== undefined
     const ofRound = needsTwoReceipts ? this.loads.load({ path, id: roundId, knownRev }) : undefined
     const ofStep = records?.load((request) => this.loads.load(request))
+    const ofMark = mark && this.loads.load({ path, id: mark.id, skipsState: true })
     // The row comes from the last load, so that it is not older than a receipt that was not found.
     const loaded = this.loads.load({ path, id: idReceipt?.id ?? roundId, knownRev })
-    return Promise.all([ofRound, loaded, ofStep])
+    return Promise.all([ofRound, loaded, ofStep, ofMark])
   }
 
   #activate(path: string): Activation {

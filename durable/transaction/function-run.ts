@@ -28,7 +28,7 @@ export class FunctionRun {
   readonly call: Call
   /** The row that the function sees. */
   readonly row: Row
-  /** Set if the function has succeeded. */
+  /** Set if the function has succeeded, or if a nested call was refused. */
   reply: Reply | undefined
   /** Set if the function has failed. */
   failure: { readonly error: unknown } | undefined
@@ -78,6 +78,10 @@ export class FunctionRun {
       // The timer must not keep a stopped actor's process alive.
       if ('unref' in timer) timer.unref()
     })
+    this.#invocation.onChangedCall = (message) => {
+      this.reply = { code: 'CHANGED_CALL', message }
+      reject(new InvalidArgument(message))
+    }
     returned.then(resolve, reject)
     try {
       return await promise

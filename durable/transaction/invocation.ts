@@ -1,11 +1,15 @@
 import { createHash, randomBytes } from 'node:crypto'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { withoutSources } from '../../node/errors/error-source.ts'
 import { GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
 import { isPortal } from '../../rpc/access/loans.ts'
-import { type CallingStep, MAX_NESTED_CALLS } from '../kind/protocol.ts'
+import { type CallingStep, MAX_NESTED_CALLS, type Refusal } from '../kind/protocol.ts'
 import { pack } from '../store/format.ts'
+
+/** How long a refused call waits for the call in its place, which may only come later in this attempt. @limit Internal */
+const REORDERED_CALL_MS = 2_000
 
 const prefix = randomBytes(12).toString('base64url')
 let serial = 0
@@ -27,15 +31,21 @@ export interface InvokedCall {
   readonly chain: readonly string[]
   /** Set if the function is a workflow's step. */
   readonly step?: StepRequests
+  /** Set if a nested call must not commit again with other arguments: in a step or timer, and in what those call. */
+  readonly isGuarded?: boolean
+}
+
+/** A nested call's place among its function's calls of the same function and key. */
+export interface Place {
+  readonly step: CallingStep | undefined
+  readonly mark?: string
 }
 
 /** What a step adds to its requests to entities. */
 export interface StepRequests {
   readonly run: { readonly workflow: string; readonly key: string }
   /** Counts a call that has an idempotency id, and returns what its replica must know of the step. */
-  countCall(path: string, name: string, id: string): CallingStep
-  /** Warns that an earlier attempt of the step has made a different call in this call's place. */
-  warnOfOtherCall(functionId: string): void
+  countCall(path: string, name: string, id: string, hasPlace: boolean): CallingStep
   /** Makes a request, and repeats it while the store is down if `mayRepeat`. Either way the outage uses no attempt. */
   retryThroughOutage<T>(request: () => Promise<T>, mayRepeat: boolean): Promise<T>
 }
@@ -51,6 +61,10 @@ export class Invocation extends CancelScope {
   hasEnded = false
   /** The function id of each nested call that has only returned the result of an earlier run. */
   readonly skipped: string[] = []
+  /** Ends the function from outside, because a nested call was refused. */
+  onChangedCall: ((message: string) => void) | undefined
+  /** The places of a guarded function's calls, by their ids. */
+  #places: Map<string, PromiseWithResolvers<Place>> | undefined
   /** How often the function has made each nested call, by the call's hash. */
   #nestedCallCounts: Map<string, number> | undefined
 
@@ -87,6 +101,31 @@ export class Invocation extends CancelScope {
     const count = (this.#nestedCallCounts.get(hash) ?? 0) + 1
     this.#nestedCallCounts.set(hash, count)
     return `${hash}-${count}`
+  }
+
+  /** Counts a nested call that has an id. @param hasPlace false if its arguments may change */
+  takePlace(path: string, name: string, id: string, hasPlace: boolean): Place {
+    const step = this.of.step?.countCall(path, name, id, hasPlace)
+    if (this.of.isGuarded !== true) return { step }
+    const place = { step, mark: hasPlace ? this.idOf(path, '$place', [name]) : '' }
+    this.#placeOf(id).resolve(place)
+    return place
+  }
+
+  /**
+   * Returns another place for a refused call. Concurrent calls come in any order: if this attempt repeats the call that has
+   * the place, the two swap. Otherwise an argument has changed. This then never settles, so that no `catch` runs.
+   */
+  async swapPlace({ earlier, message }: Refusal): Promise<Place> {
+    const place = earlier && (await waitAtMost(REORDERED_CALL_MS, this.#placeOf(earlier).promise, { scopes: [this] }))
+    if (place) return place
+    this.onChangedCall?.(message)
+    return await new Promise(() => {})
+  }
+
+  #placeOf(id: string): PromiseWithResolvers<Place> {
+    this.#places ??= new Map()
+    return this.#places.getOrInsertComputed(id, () => Promise.withResolvers())
   }
 }
 

@@ -59,6 +59,15 @@ export function replyFromReceipts(
   return undefined
 }
 
+/** Refuses a call without a receipt if another call has committed in its place. @param ofMark has the call's mark, if stored */
+export function refuseChanged({ kind, name, callId, records }: Call, ofMark: StoreResult): Refusal | undefined {
+  const earlier = records?.earlierId ?? (ofMark.receipt && Buffer.from(ofMark.receipt).toString())
+  // A purge may have deleted the call's own receipt before its mark.
+  if (earlier === undefined || earlier === callId) return undefined
+  const message = `calls ${kind.name}#${name} with other arguments than an earlier attempt, whose call has committed: use with({ id }) to commit once for each id, or with({ fresh: true }) to commit in each attempt. With either, the refused call commits too`
+  return { code: 'CHANGED_CALL', message, earlier }
+}
+
 function expired({ expires }: Receipt, { purged }: StoreResult): Refusal {
   const times = `${new Date(expires).toISOString()}, but the store keeps none up to ${new Date(purged).toISOString()}`
   return { code: 'EXPIRED', purged, message: `the call's receipt expires at ${times}: check the clocks of all hosts` }

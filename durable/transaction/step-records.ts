@@ -17,8 +17,9 @@ const RECORD_MARGIN_BYTES = 16
 /** The records of one call. */
 export class StepRecords {
   readonly names: readonly [result: string, mark: string]
-  /** Whether an earlier attempt of the step has made a different nth call of this function and key. {@link load} sets it. */
-  differsFromEarlierAttempt = false
+  /** The id of an earlier attempt's nth call of this function and key, or '' if its mark lacks that. {@link load} sets it. */
+  earlierId: string | undefined
+  readonly #callId: string
   readonly #runPath: string
   readonly #runId: string
   #hasRun = false
@@ -29,6 +30,7 @@ export class StepRecords {
     this.names = [recordName(stepId, path, name, callId), recordName(stepId, path, name, place)]
     this.#runPath = pathOf(workflow, key)
     this.#runId = runId
+    this.#callId = callId
   }
 
   /** Returns the encoded result, if the call has committed before. @throws StoreFailed */
@@ -40,7 +42,7 @@ export class StepRecords {
     ])
     const run = state && (decode(state) as { greenroomRun?: unknown; id?: unknown } | undefined)
     this.#hasRun = run?.greenroomRun !== undefined && run.id === this.#runId
-    this.differsFromEarlierAttempt = mark.timer !== undefined
+    this.earlierId = mark.timer && ((unpackCall(fromBytes(mark.timer.body)).args[0] as string | undefined) ?? '')
     return timer && (unpackCall(fromBytes(timer.body)).args[0] as Uint8Array)
   }
 
@@ -48,7 +50,7 @@ export class StepRecords {
   toWrite(result: Uint8Array): StoredTimer[] {
     if (!this.#hasRun) return []
     const kept = result.length + RECORD_MARGIN_BYTES > MAX_STATE_BYTES ? ERASED_RESULT : result
-    return [this.#record(this.names[0], [kept]), this.#record(this.names[1], [])]
+    return [this.#record(this.names[0], [kept]), this.#record(this.names[1], [this.#callId])]
   }
 
   #record(name: string, args: readonly unknown[]): StoredTimer {

@@ -172,7 +172,7 @@ export class Transaction implements Self<unknown> {
   }
 
   setTimer(name: string, when: unknown, fn: unknown, ...args: unknown[]): void {
-    const due = dueTime(when, this.now, this.#kind, this.#invocation.of.name)
+    const due = dueTime(when, this.now)
     const timer = this.#schedule(this.#invocation.of.path, timerName(name), due, callOf(this.#kind, fn, args))
     this.#timers ??= new Map()
     this.#timers.set(timer.name, timer)

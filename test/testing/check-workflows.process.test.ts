@@ -262,6 +262,14 @@ describe('replays', () => {
     expect(Object.getOwnPropertyDescriptors(Temporal.Now)).toEqual(now)
   })
 
+  test('a step that passes an entity another value in each attempt is found', async () => {
+    const add = (self: Self<string[]>, id: string) => self.state.push(id)
+    const lists = entity(import.meta, 'list', { add }, { initial: (): string[] => [] })
+    const body: Body = (flow) => flow.step('add', () => lists.get('1').run(add, randomUUID()))
+    const { message } = await failureOf(check(body, { modules: [lists], faults: ['crash'] }))
+    expect(message).toMatch(/a crash after the effect of add[^]*list#add with other arguments/)
+  })
+
   test('a stuck run is a finding, although the scenario does not wait for it', async () => {
     const body: Body = async (flow) => {
       await flow.step('slow', () => delay(20))

@@ -7,6 +7,7 @@ import type { LocalCalls, RunRef } from '../../durable/workflow/format/local-cal
 import type { Operation, StepOperation } from '../../durable/workflow/format/operation-types.ts'
 import { newRun, type Run } from '../../durable/workflow/format/run.ts'
 import type { TreeRow } from '../../durable/workflow/format/tree-rows.ts'
+import { readScan } from '../../durable/workflow/format/unstable-reads.ts'
 import { readTree } from '../../durable/workflow/read/read-tree.ts'
 import type { StepCode } from '../../durable/workflow/replay/step-attempt.ts'
 import { areaLog } from '../../node/actor/log.ts'
@@ -84,12 +85,14 @@ async function playInMesh(options: PlayOptions, store: PlayStore | undefined): P
     )
   const one = new Play(options, clock, store)
   let mesh: TestMesh | undefined
+  readScan.isOn = false
   try {
     mesh = await openObservedMesh(options.mesh, one)
     return await mesh.act(async () => await one.run(mesh!))
   } finally {
     one[Symbol.dispose]()
     await mesh?.[Symbol.asyncDispose]()
+    readScan.isOn = true
     restoreClock()
     clock.resumeInRealTime()
   }

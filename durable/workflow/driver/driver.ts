@@ -31,6 +31,7 @@ import type { StepGroup } from '../replay/step-group.ts'
 import { type DeferredStep, PendingCommit } from './pending-commit.ts'
 import { type RunnerHost, StepRunner } from './step-runner.ts'
 import type { StepAttempt } from '../replay/step-attempt.ts'
+import { describeUnstableRead } from '../format/unstable-reads.ts'
 import { isSuspect, type Suspects } from '../format/suspects.ts'
 import type { TestHooks } from './test-hooks.ts'
 
@@ -313,6 +314,9 @@ export class Driver implements Effects {
 
   async #load(): Promise<void> {
     await this.#untilAssigned()
+    // Whoever has started this run could not be told.
+    const refusal = this.#run.isStrict === true && this.#run.progress === 0 && describeUnstableRead(this.ref.kind)
+    if (typeof refusal === 'string') await this.#giveUp(refusal)
     if (isSuspect(this.#run)) await this.#takeSuspectTurn()
     await this.#catchUp()
   }

@@ -135,6 +135,8 @@ interface Identity {
   parent?: Parent | undefined
   /** The names that `changes` listed as removed or renamed when the run started, if any. */
   oldNames?: readonly string[]
+  /** Whether code that a replay may not repeat makes the run stuck. Runs from before that rule, and their children, get a warning. */
+  isStrict?: boolean
 }
 
 /** What retries have left. */

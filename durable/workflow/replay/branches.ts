@@ -11,22 +11,23 @@ export interface Surroundings {
 export class Branches {
   /** The surroundings of each open body, by its scope. The innermost comes last. */
   readonly #open = new Map<CancelScope, Surroundings>()
-  readonly #onOtherScope: () => void
+  readonly #onOtherScope: (isIgnored: boolean) => void
 
-  /** @param onOtherScope called if the code has opened a scope of its own, as with `failAfter` */
-  constructor(onOtherScope: () => void) {
+  /** @param onOtherScope called if the code has opened a scope of its own. `isIgnored` is set for a deadline or a shield. */
+  constructor(onOtherScope: (isIgnored: boolean) => void) {
     this.#onOtherScope = onOtherScope
   }
 
   /** The surroundings of the calling code, or undefined after the function has ended. */
   current(): Surroundings | undefined {
-    const own = this.#open.get(currentScope())
+    const scope = currentScope()
+    const own = this.#open.get(scope)
     if (own !== undefined) return own
-    const lineage = currentScope().lineage()
-    const nearest = lineage.find((scope) => this.#open.has(scope))
+    const nearest = scope.lineage().find((one) => this.#open.has(one))
     // A library's own queue or emitter has lost the async context.
     if (nearest === undefined) return [...this.#open.values()].at(-1)
-    if (!(lineage[0] instanceof BranchScope)) this.#onOtherScope()
+    if (!(scope instanceof BranchScope))
+      this.#onOtherScope(scope.deadline < nearest.deadline || scope.top !== nearest.top)
     return this.#open.get(nearest)
   }
 

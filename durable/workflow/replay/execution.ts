@@ -45,12 +45,11 @@ export class Execution {
   readonly #effects: Effects
   readonly #sequencer: Sequencer
   readonly #places: ErrorPlaces
-  readonly #branches = new Branches(() => this.#warnOfOtherScope())
+  readonly #branches = new Branches((isIgnored) => this.#onOtherScope(isIgnored))
   readonly #watch: PromiseWatch = new PromiseWatch(() => this.#sequencer.refuseLateRace())
   readonly #names: OperationNames
   /** The encoded arguments of `flow.restart`. */
   #nextArguments: Uint8Array | undefined
-  #hasWarned = false
 
   constructor(kind: Kind, key: string, run: Run, journal: Journal, effects: Effects) {
     this.#kind = kind
@@ -140,8 +139,8 @@ export class Execution {
     checkName(name, "a sleep's name")
     const when = readWhen(given)
     if (looksLikeTimestamp(given, this.#sequencer.time))
-      this.#effects.warn(
-        `sleeps for decades in '${name}', whose milliseconds look like a timestamp: pass new Date(time)`,
+      this.#sequencer.refuse(
+        `sleeps for decades in '${name}'${showCallSite(currentSite())}, whose milliseconds look like a timestamp: pass new Date(time)`,
       )
     const around = this.#around()
     valueOf(
@@ -250,13 +249,11 @@ export class Execution {
     return this.#branches.current() ?? WHOLE_RUN
   }
 
-  #warnOfOtherScope(): void {
-    if (this.#hasWarned) return
-    this.#hasWarned = true
+  #onOtherScope(isIgnored: boolean): void {
     const place = showCallSite(currentSite())
-    this.#effects.warn(
-      `has an operation${place} inside failAfter, moveOnAfter, shield or another cancel scope, which has no effect on it: use the timeoutMs of flow.step, flow.receive or flow.nursery, or flow.shield`,
-    )
+    const text = `has an operation${place} inside failAfter, moveOnAfter, shield or another cancel scope, which has no effect on it: use the timeoutMs of flow.step, flow.receive or flow.nursery, or flow.shield`
+    if (isIgnored) this.#sequencer.refuse(text)
+    else this.#effects.warn(text)
   }
 
   #refuseEnd(outcome: Outcome): string | undefined {

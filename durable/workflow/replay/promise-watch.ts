@@ -7,7 +7,7 @@ import { isError } from '../../../node/errors/is-error.ts'
 import { type CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { isAnyCancellationError } from '../../../node/scopes/cancellation-errors.ts'
 import { builtInCallerOf } from '../format/call-site.ts'
-import { isPending, isUnusedResult, Records, type Role, roleOf, type Watched } from './watched-promise.ts'
+import { isLoser, isPending, isUnusedResult, Records, type Role, roleOf, type Watched } from './watched-promise.ts'
 
 export interface DecidedRace {
   /** False if the winner is a function, or a library's promise. */
@@ -37,6 +37,8 @@ export class PromiseWatch {
   isLate = false
   /** Counts the ticks of the code. A tick ends when no microtask is left. */
   tick = 0
+  /** The last tick in which a timer or I/O has won a race, and left work of the code behind. */
+  timerWinTick = -1
   /** Set if branches may be going on after a failure has ended their combinator. Their steps are then no mistake. */
   mayHaveStragglers = false
   /** The combinators that have settled since the last answer. */
@@ -99,7 +101,7 @@ export class PromiseWatch {
     const inputsOfRaces = this.#ended.filter(({ role }) => role === 'race').map(({ inputs }) => inputs!)
     return inputsOfRaces.map((inputs) => ({
       isWonByStep: inputs.some((one) => isUnusedResult(one) || (!isPending(one) && one.role === 'operation')),
-      hasDroppedLoser: () => inputs.some((one) => isPending(one) && one.handlers === 1 && one.origin !== 'custom'),
+      hasDroppedLoser: () => inputs.some((one) => isLoser(one) && one.handlers === 1),
     }))
   }
 
@@ -181,6 +183,7 @@ export class PromiseWatch {
     if (!this.#combinators.delete(one)) return
     this.#ended.push(one)
     if (role === 'race') this.#openRaces -= 1
+    if (role === 'race' && this.isLate && inputs!.some(isLoser)) this.timerWinTick = this.tick
     if (role === 'custom') this.#openConstructed -= 1
     if (role !== 'all' || !inputs!.some(isPending)) return
     this.#orphans = this.#orphans.concat(inputs!)

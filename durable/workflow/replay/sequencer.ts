@@ -40,6 +40,7 @@ export class Sequencer {
   /** The failed steps, by their errors. */
   readonly #failedSteps = new WeakMap<object, GroupStep>()
   readonly #hasShown: boolean
+  readonly #isStrict: boolean
   /** The open operation of `runExclusive`. */
   #exclusive: { readonly id: string; readonly ended: Promise<unknown> } | undefined
   /** Settles after the last operation of `runInOrder`. */
@@ -58,12 +59,14 @@ export class Sequencer {
     this.#replay = replay
     this.#effects = effects
     this.#hasShown = run.shown !== undefined
+    this.#isStrict = run.isStrict === true
     this.#watch = watch
     this.#sameNameSteps = new SameNameSteps(watch)
     this.#steps = new Steps(replay, watch, {
       untilEarlierOperations: () => this.#queue,
       run: (group) => this.#runSteps(group),
       replayMismatch: (problem) => this.replayMismatch(problem),
+      refuse: (text) => this.refuse(text),
       warn: (text) => effects.warn(text),
       onResult: (result) => this.#markPassed(result),
       onAnswer: (step) => this.#recordAnswered(step),
@@ -93,7 +96,8 @@ export class Sequencer {
     // The group runs in the async context of its first step.
     return this.#watch.outside(() => {
       const context = isFirst || result !== undefined ? undefined : new SavedContext()
-      const code = { ...given, branch, context, hasReadTime: () => this.#timeRead === this.time }
+      const hasReadTime = (): boolean => this.#timeRead === this.time
+      const code = { ...given, branch, context, hasReadTime, refuse: (text: string) => this.refuse(text) }
       return new Promise((answer) => this.#steps.add({ operation, code, answer, result }))
     })
   }
@@ -183,6 +187,12 @@ export class Sequencer {
   replayMismatch(problem: string): Promise<never> {
     this.#halt()
     return this.#watch.outside(() => this.#effects.replayMismatch(problem))
+  }
+
+  /** Gives a strict run up. Any other goes on after a warning. @param text the rest of a sentence that begins with the run */
+  refuse(text: string): void {
+    if (!this.#isStrict) this.#effects.warn(text)
+    else if (!this.#isHalted) void this.replayMismatch(`it ${text}`)
   }
 
   /**

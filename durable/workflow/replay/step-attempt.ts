@@ -18,7 +18,7 @@ import { pathOf } from '../../store/format.ts'
 import { retryDelayMs } from '../../timers/retry-delay.ts'
 import { ABANDON_AT_STOP_MS } from '../../transaction/function-run.ts'
 import { Invocation } from '../../transaction/invocation.ts'
-import { placeOfError, showPlace } from '../format/call-site.ts'
+import { placeOfError, showCallSite, showPlace } from '../format/call-site.ts'
 import type { Emissions } from './emissions.ts'
 import { describeRetryError } from '../format/for-users.ts'
 import { encodeValue, type OperationEntry, shieldField } from '../format/journal.ts'
@@ -49,6 +49,8 @@ export interface StepCode extends Checked<StepRetry> {
   readonly branch?: string | undefined
   /** Whether the code has read the present value of `flow.now()`. */
   readonly hasReadTime?: () => boolean
+  /** Gives the run up, and so aborts the attempt. It gets the rest of a sentence that begins with the run. */
+  readonly refuse?: (text: string) => void
 }
 
 /** What an attempt needs of its driver. */
@@ -117,11 +119,14 @@ export class StepAttempt {
     )
     // A step locks no key, so it gets a path that no call can name.
     const path = `${workflow}/\x01step`
+    const call = { path, name: code.name, callId: this.#id, rerunsUntil: now() + IDEMPOTENT_MS, chain: [] }
     this.#invocation = new Invocation(
       this.#limit,
-      { path, name: code.name, callId: this.#id, rerunsUntil: now() + IDEMPOTENT_MS, chain: [], step: this.calls },
+      { ...call, step: this.calls, isGuarded: run.isStrict === true },
       undefined,
     )
+    this.#invocation.onChangedCall = (text) =>
+      code.refuse?.(`has a step '${code.name}'${showCallSite(code.site)} that ${text}`)
   }
 
   get summary(): LongStep {

@@ -25,7 +25,6 @@ export class StepCalls implements StepRequests {
   readonly #since = performance.now()
   /** The number of calls, by function and path. */
   #counts: Map<string, number> | undefined
-  #warnedOf: Set<string> | undefined
   /** Whether a request has waited for an outage, or has thrown because of one. */
   #outage: 'waited' | 'thrown' | undefined
 
@@ -42,24 +41,14 @@ export class StepCalls implements StepRequests {
     return { workflow, key }
   }
 
-  countCall(path: string, name: string, callId: string): CallingStep {
+  countCall(path: string, name: string, callId: string, hasPlace: boolean): CallingStep {
     this.hasSentTime ||= this.#hasReadTime?.() === true
     this.#counts ??= new Map()
-    const count = (this.#counts.get(`${name} ${path}`) ?? 0) + 1
-    this.#counts.set(`${name} ${path}`, count)
+    const count = hasPlace ? (this.#counts.get(`${name} ${path}`) ?? 0) + 1 : 0
+    if (hasPlace) this.#counts.set(`${name} ${path}`, count)
     const step = [...this.#step, count] as const
     this.records.push(...new StepRecords(step, { path, name, callId }).names)
     return step
-  }
-
-  warnOfOtherCall(functionId: string): void {
-    this.#warnedOf ??= new Set()
-    if (this.#warnedOf.has(functionId)) return
-    this.#warnedOf.add(functionId)
-    this.#warn(
-      `has called ${functionId} with other arguments than an earlier attempt, so both calls have committed: ` +
-        "use flow.now(), get random values in an earlier step, or give the call the step's id, as in with({ id })",
-    )
   }
 
   /** Makes a request, and repeats it through an outage of the store if `mayRepeat` is set. */

@@ -31,6 +31,7 @@ interface StepsHost {
   readonly untilEarlierOperations: () => Promise<unknown>
   readonly run: (group: StepGroup) => Promise<void>
   readonly replayMismatch: (problem: string) => Promise<never>
+  readonly refuse: (text: string) => void
   readonly warn: (text: string) => void
   readonly onResult: (result: OperationResult) => void
   /** Called for all steps of a wave before the code gets any of their answers. */
@@ -60,6 +61,8 @@ export class Steps {
   /** Set after a wave that may have left other branches at work. */
   #holdsNewShields = false
   #cancelledWaves = 0
+  /** The tick in which the code has last called a step. */
+  #calledTick = 0
   /** Numbers the calls of `#releaseUnlessStepsFollow`. Each call supersedes the earlier calls. */
   #lastReleaseId = 0
 
@@ -73,6 +76,7 @@ export class Steps {
     if (this.#cancelledWaves >= MAX_CANCELLED_WAVES && isCancellable(step)) return
     const group = this.group ?? this.#openGroup()
     group.add(step)
+    this.#calledTick = this.#watch.tick
   }
 
   /**
@@ -82,6 +86,9 @@ export class Steps {
    */
   holdShield(): Promise<void> | undefined {
     const { followsCombinator, followsUnknownCombinator } = this.#watch
+    // Only a timer or I/O wakes the code while steps run. If nothing awaits them any more, it has won a race by hand.
+    if (this.group?.phase === 'running' && !this.#watch.hasOpenCombinator && !this.#watch.mayHaveStragglers)
+      this.#watch.timerWinTick = this.#watch.tick
     if (!this.#holdsNewShields) {
       if (this.group === undefined || !this.#shieldWouldOvertake(this.group)) return undefined
       this.group.holdsShield = true
@@ -184,6 +191,16 @@ export class Steps {
   async #run(group: StepGroup): Promise<void> {
     group.holdsShield ||= this.#hasShieldInBranch || this.#hasOrderedShields
     await this.#host.run(group)
+    // Only a step that joins the group stores a timer's win, because a replay then waits for that step.
+    if (this.#watch.timerWinTick > this.#calledTick && !this.hasFunctionThrown) this.#refuseTimerRace(group)
+  }
+
+  #refuseTimerRace({ steps }: StepGroup): void {
+    const { name, site } = steps[0]!.code
+    const text = `races the step '${name}'${showCallSite(site)} against a plain timer or request, whose win a replay does not repeat: give the step a timeoutMs, or race another step`
+    // Another replica may replay the run at once, with the step as the winner. The run then never shows as stuck.
+    this.#host.warn(text)
+    this.#host.refuse(text)
   }
 
   /** Waits until the code has asked for all steps of a stored group. Otherwise steps of one name could swap their results. */
@@ -192,7 +209,10 @@ export class Steps {
     // Code that has split one group may have split thousands, so only the first gets the full wait.
     const marginMs = this.#hasSplitGroup ? 0 : GATHER_MS
     await waitAtMost(marginMs + 2 * this.#replay.gatheringMs, group.changed.until(isGathered))
-    if (!isGathered()) this.#hasSplitGroup = true
+    if (isGathered()) return
+    this.#hasSplitGroup = true
+    // The missing step may follow a timer that has won the first time, and takes longer than this wait.
+    if (this.#watch.isRacing) this.#refuseTimerRace(group)
   }
 
   /** Refuses changed code that splits a stored group, if its steps of one name could then swap their results. */

@@ -57,6 +57,11 @@ export function isPending({ settledAt }: Watched): boolean {
   return settledAt === 0
 }
 
+/** Whether an input of a decided race is still at work, and is no timer or signal. */
+export function isLoser(one: Watched): boolean {
+  return isPending(one) && one.origin !== 'custom'
+}
+
 /** Whether a race's input is a step that has ended, and that the code has not used before. */
 export function isUnusedResult(one: Watched): boolean {
   return one.origin === 'operation' && !isPending(one) && one.handlers === 1

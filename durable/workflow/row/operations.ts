@@ -117,7 +117,7 @@ export function newNursery(
 
 /** How a run names itself to one of its children. */
 export function parentOf({ kind, self, run }: RunRow, { id, generation }: OpenNursery, child: string): Parent {
-  const parent = { workflow: kind.name, key: self.key, id: run.id, nursery: id, child }
+  const parent = { workflow: kind.name, key: self.key, id: run.id, nursery: id, child, isStrict: run.isStrict }
   return generation === undefined ? parent : { ...parent, generation }
 }
 

@@ -1,6 +1,6 @@
 // The messages that start a run: at once, after a delay, or in place of an earlier run.
 import { warnRarely } from '../../../node/actor/warn-rarely.ts'
-import { GreenroomError } from '../../../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument } from '../../../node/errors/errors.ts'
 import { isClockFaked } from '../../../node/scopes/clock.ts'
 import { currentTracing } from '../../../node/scopes/tracing.ts'
 import { checkRootKey, operationId } from '../../kind/run-names.ts'
@@ -17,11 +17,12 @@ import {
   unpackOrder,
 } from '../../kind/start-order.ts'
 import type { RunStartOptions } from '../../kind/workflow-types.ts'
-import { newId } from '../../transaction/invocation.ts'
+import { Invocation, newId } from '../../transaction/invocation.ts'
 import { checkStart } from '../format/check-start.ts'
 import { logForUsers } from '../format/for-users.ts'
 import { encodeValue } from '../format/journal.ts'
 import { place, placementOf } from '../format/placement.ts'
+import { describeUnstableRead } from '../format/unstable-reads.ts'
 import { restartRun } from './restart.ts'
 import type { RunRow } from './run-row.ts'
 import { clearRun, isInUse, isOpen, isStarted, RUN_SCOPE } from '../format/run.ts'
@@ -94,6 +95,9 @@ function startForCaller(row: RunRow, args: readonly unknown[], mode: StartMode |
   const order = orderOfCall(row)
   const origin = { user: self.user, trace: currentTracing()?.trace, order }
   const isWanted = !isStarted(row.run) || mode?.replace === true
+  // A step or an entity gets no error, because a `catch` might undo finished work. The driver makes that run stuck instead.
+  const refusal = isWanted && describeUnstableRead(row.kind)
+  if (refusal && Invocation.current()!.of.chain.length === 0) throw new InvalidArgument(refusal)
   if (isWanted) applyMode(row, { args, origin, hasCaller: true }, mode)
   reportUnlessQueued(row, order)
   return isWanted
@@ -178,6 +182,7 @@ function open(row: RunRow, { user, trace, parent, order }: Origin): void {
   run.user = user
   run.trace = span?.trace ?? trace
   run.parent = parent
+  run.isStrict = parent === undefined || parent.isStrict === true
   if (order !== run.order) run.order = order
   if (run.isStarting) delete run.isStarting
 }

@@ -181,6 +181,36 @@ test('of sends that share a commit, one that throws or turns async changes nothi
   expect(await statsOf(replicas[0]!)).toMatchObject({ timersFired: 196, timersFailed: 8, parkedTimers: 4 })
 })
 
+test.each(['timer', 'send'])('a %s that changes the arguments of a call is parked, and runs no catch', async (way) => {
+  const caught: unknown[] = []
+  const charge = async (self: Notes): Promise<void> => {
+    await jobs
+      .get('account')
+      .run(note, self.attempt)
+      .catch((error: unknown) => caught.push(error))
+    decline()
+  }
+  const refund = (self: Notes) => note(self, 'refunded')
+  const jobs = declareJobs({ charge, refund }, { retries: { charge: { attempts: 2, delayMs: 0, otherwise: refund } } })
+  const { inJob, notesOf, log } = await serve(jobs, 2)
+  await inJob('17', (self) => (way === 'timer' ? self.setTimer('t', 0, charge) : self.send(jobs.get('17'), charge)))
+  await eventually('it is parked', () => log.join().includes('is parked'))
+  expect(log.at(-1)).toMatch(/job#note with other arguments.*\{ id \}.*fresh: true/)
+  await inJob('17', (self) => note(self, 'free'))
+  expect([await notesOf('account'), await notesOf('17'), caught]).toEqual([[1], ['free'], []])
+})
+
+test('each firing of a timer that sets itself again may pass other arguments', async () => {
+  const tick = async (self: Notes): Promise<void> => {
+    await jobs.get('ticks').run(note, self.state.push(0))
+    if (self.state.length < 3) self.setTimer('t', 0, tick)
+  }
+  const jobs = declareJobs({ tick })
+  const { inJob, untilNotes } = await serve(jobs)
+  await inJob('17', (self) => self.setTimer('t', 0, tick))
+  expect(await untilNotes('ticks', 3)).toEqual([1, 2, 3])
+})
+
 test('a retry gets a fresh state from read(), and the first result from a nested call', async () => {
   const size = (self: Notes) => self.state.length
   const seen: number[][] = []

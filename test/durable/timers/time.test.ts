@@ -25,12 +25,15 @@ describe('a timer', () => {
     expect(log).toEqual([])
   })
 
-  test('warns once of a timestamp as its delay, and refuses what is no time', async () => {
-    const { inJob, log } = await serve(declareJobs({ stamp }))
+  test('refuses a timestamp as its delay, and what is no time', async () => {
+    const { inJob } = await serve(declareJobs({ stamp }))
     await inJob('a', (self) => self.setTimer('never', 36_500 * DAY, stamp))
-    expect(log).toEqual([])
-    for (const key of 'ab') await inJob(key, (self) => self.setTimer('t', self.now + 1_000, stamp))
-    expect(log).toEqual([expect.stringContaining('pass new Date(time)')])
+    await inJob('a', (self) => self.setTimer('meant', new Date(2 * self.now), stamp))
+    for (const ms of [1_000, -DAY, 365 * DAY]) {
+      const setting = inJob('a', (self) => self.setTimer('t', self.now + ms, stamp))
+      await expect(setting).rejects.toThrow('pass new Date(time)')
+    }
+    expect(await inJob('a', (self) => self.timerDue('t'))).toBeUndefined()
     for (const when of [new Date('no'), '5s', Infinity, undefined])
       await expect(inJob('a', (self) => self.setTimer('t', when as never, stamp))).rejects.toThrow('or a valid Date')
   })

@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import {
   Cancelled,
+  cancelScope,
   currentActor,
   failAfter,
   type Flow,
@@ -334,6 +335,10 @@ test.each<[string, (flow: Flow) => unknown, RegExp]>([
   ['forEach', (flow) => range(2).forEach(async () => await flow.step('a', fail, ONCE)), /returned during 'a'.*forEach/],
   ['a race with a timer', (flow) => Promise.race([flow.receive('a'), delay(50)]), /returned during 'a'/],
   ['a step in a step', (flow) => flow.step('a', () => flow.step('b', fail).catch(() => {})), /inside the step 'a'/],
+  ['failAfter around a wait', (flow) => failAfter(50, () => flow.receive('a')), /no effect.*timeoutMs/],
+  ['moveOnAfter around a step', (flow) => moveOnAfter(DAY, () => flow.step('a', fail)), /no effect.*timeoutMs/],
+  ['a plain shield', (flow) => shield(DAY, () => flow.step('a', fail)), /no effect.*flow\.shield/],
+  ['a timestamp as a delay', (flow) => flow.sleep('nap', flow.now() + 500), /'nap'.*new Date/],
   ['a restart without return', (flow) => flow.restart().then(() => flow.step('a', fail)), /return flow\.restart/],
 ])('%s makes the run stuck, with the place and the cure', async (_, fn, cure) => {
   const caught: unknown[] = []
@@ -346,17 +351,13 @@ test.each<[string, (flow: Flow) => unknown, RegExp]>([
   expect(caught).toEqual([])
 })
 
-test.each([failAfter, moveOnAfter, shield])(
-  '%o around an operation gets a warning, and inside a step none',
-  async (scope) => {
-    const job = declare('job', async (flow) => {
-      await flow.step('inside', () => scope(DAY, () => 1))
-      for (const _ of range(flow.key === 'around' ? 2 : 0)) await scope(DAY, () => flow.step('a', () => 1))
-    })
-    const { act, log } = await serve([job])
-    for (const run of [job.get('inside'), job.get('around')]) await act(() => run.start().then(() => run.result()))
-    expect(log).toEqual([
-      expect.stringMatching(/"around".*groups\.test\.ts\S*:\d+.*no effect.*timeoutMs.*flow\.shield/),
-    ])
-  },
-)
+test('a cancel scope without a deadline gets a warning around an operation, and a deadline inside a step none', async () => {
+  const job = declare('job', async (flow) => {
+    for (const scope of [failAfter, moveOnAfter, shield]) await flow.step('inside', () => scope(DAY, () => 1))
+    for (const _ of range(2)) await cancelScope(() => flow.step('a', () => 1))
+  })
+  const { act, log } = await serve([job])
+  await act(() => job.get('1').start())
+  await act(() => job.get('1').result())
+  expect(log).toEqual([expect.stringMatching(/groups\.test\.ts\S*:\d+.*no effect/)])
+})

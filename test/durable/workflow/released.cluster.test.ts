@@ -8,6 +8,7 @@ import { lastReleaseBuild } from '../../support/last-release.ts'
 import { describeDepotOn } from './depot-plays.ts'
 import { ballot } from './fixtures/ballot.ts'
 import { book } from './fixtures/book.ts'
+import { habits, lines } from './fixtures/habits.ts'
 import { describeKitchenOn } from './kitchen-plays.ts'
 import { LAST_BUILD, THIS_BUILD, useBuilds } from './released-builds.ts'
 import { until } from './support.ts'
@@ -42,6 +43,28 @@ test("each build's command pauses and retries at the other's replica", { timeout
   }
   await run(repair, { mesh: 'books' })
 })
+
+test(
+  'a run of the last release goes on with code that makes a new run stuck',
+  { timeout: INSTALL_MS },
+  async (context) => {
+    const store = await newStore('SQLite', context)
+    const fixture = new URL('fixtures/habits.ts', import.meta.url)
+    const upgrade = async () => {
+      await using old = await startReplica('old', LAST_BUILD, store, fixture)
+      await habits.get('old').start()
+      await until(habits.get('old'), 'waiting')
+      await old.stop('SIGTERM')
+
+      await using _first = await startReplica('first', THIS_BUILD, store, fixture)
+      await habits.get('old').signal('go')
+      expect([await habits.get('old').result(), await lines.get('old').read()]).toEqual([true, [1, 2]])
+      await habits.get('new').start()
+      await until(habits.get('new'), 'stuck')
+    }
+    await run(upgrade, { mesh: 'habits' })
+  },
+)
 
 test('a start is stored when its last replica has just been killed', async (context) => {
   const store = await newStore('SQLite', context)

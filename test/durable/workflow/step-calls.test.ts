@@ -1,6 +1,7 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import { afterEach, expect, test, vi } from 'vitest'
 import type { BulkStore } from '../../../durable/store/format.ts'
-import { entity, type EntityCallOptions, type FlowStep, type Self } from '../../../index.ts'
+import { entity, type EntityCallOptions, type EntityKind, type FlowStep, type Self } from '../../../index.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { fillDisk, links, refuse, SWITCHED } from '../fixtures/switched-store.ts'
@@ -9,7 +10,16 @@ import { DAY, declare, gate, hang, range, serve, until } from './support.ts'
 
 const book = (self: Self<unknown[]>, line: unknown) => self.state.push(line)
 const count = (self: Self<unknown[]>, _at: unknown) => self.state.length
-const ledgers = entity(import.meta, 'ledger', { book, count }, { initial: (): unknown[] => [] })
+async function forward(_self: Self<unknown[]>): Promise<never> {
+  await ledgers.get('a').run(book, Math.random())
+  throw new Error('down')
+}
+const ledgers: EntityKind<unknown[]> = entity(
+  import.meta,
+  'ledger',
+  { book, count, forward },
+  { initial: (): unknown[] => [] },
+)
 
 afterEach(() => links.clear())
 
@@ -48,24 +58,63 @@ test('a step with thousands of calls leaves no record of them', async () => {
   expect(await store.timersOf('job/1')).toHaveLength(1)
 })
 
-test.each<[string, number, (attempt: number) => Promise<unknown>]>([
-  ['passes another value', 1, (attempt) => ledgers.get('a').run(book, new Date(attempt))],
-  ['passes another value in its second call', 1, (n) => Promise.all([0, n].map((i) => ledgers.get('a').run(book, i)))],
-  ['only reads with another value', 0, (attempt) => ledgers.get('a').run(count, attempt)],
-  ['gets further', 0, (attempt) => Promise.all(range(attempt).map((i) => ledgers.get('a').run(book, i)))],
-  ['calls in another order', 0, (n) => Promise.all([n, 3 - n].map((i) => ledgers.get('a').run(book, i)))],
-])('a later attempt that %s logs %i warnings', async (_, warnings, call) => {
+/** Starts a run whose step makes calls, and fails in its first attempt. */
+async function startRetried(call: (attempt: number) => Promise<unknown>, count = 1) {
+  const caught: unknown[] = []
   const step = async ({ attempt }: FlowStep) => {
-    await call(attempt)
+    await call(attempt).catch((error: unknown) => attempt > 1 && caught.push(error))
     if (attempt === 1) throw new Error('down')
   }
-  const job = declare('job', (flow) => flow.step('sell', step, { delayMs: 0 }))
-  const { act, log } = await serve([job, ledgers])
+  const job = declare('job', (flow) => flow.step('sell', step, { delayMs: 0 }).catch((error) => caught.push(error)))
+  const { act } = await serve([job, child, ledgers], { count })
   await act(() => job.get('1').start())
-  await act(() => job.get('1').result())
-  expect(log.filter((line) => /'sell'.*ledger#\w+ with other arguments.*earlier step/.test(line))).toHaveLength(
-    warnings,
-  )
+  return { act, run: job.get('1'), caught, lines: () => act(() => ledgers.get('a').read()) }
+}
+
+const child = declare('child', (_flow, _at: number) => {})
+const bookIn = (line: unknown, options: EntityCallOptions = {}) => ledgers.get('a').with(options).run(book, line)
+const bookEach = (lines: unknown[]) => Array.fromAsync(lines, (line) => delay(20).then(() => bookIn(line)))
+
+test.each<[string, number, (attempt: number) => Promise<unknown>]>([
+  ['another value', 1, (attempt) => bookIn(new Date(attempt))],
+  ['another value in its second call', 2, (attempt) => Promise.all([0, attempt].map((line) => bookIn(line)))],
+  ['another value in another order', 2, (attempt) => bookEach(attempt === 1 ? [1, 'same'] : ['same', 2])],
+  ['another value through a nested call', 1, () => ledgers.get('b').run(forward)],
+])('a later attempt that passes %s makes the run stuck, and runs no catch', async (_, commits, call) => {
+  const { act, run, caught, lines } = await startRetried(call)
+  const { problem } = await act(() => until(run, 'stuck'))
+  expect(problem).toMatch(/'sell' \(step-calls\.test.*ledger#book with other arguments.*\{ id \}.*fresh: true/)
+  expect([(await lines()).length, caught]).toEqual([commits, []])
+})
+
+test('a changed call stays refused at each replica, and goes on once the step repeats its arguments', async () => {
+  let isFixed = false
+  const { act, run, lines } = await startRetried((attempt) => bookIn(isFixed ? 1 : attempt), 2)
+  await act(() => until(run, 'stuck'))
+  isFixed = true
+  await act(() => run.retry())
+  await act(() => run.result())
+  expect(await lines()).toEqual([1])
+})
+
+test.each<[string, unknown[], (attempt: number) => Promise<unknown>]>([
+  ['has fresh', [1, 2], (attempt) => bookIn(attempt, { fresh: true })],
+  ['has the same id', [1], (attempt) => bookIn(attempt, { id: 'one' })],
+  ['has another id', [1, 2], (attempt) => bookIn(attempt, { id: `${attempt}` })],
+  ['leaves out a call with an id', [1, 2], (attempt) => bookIn(attempt, attempt === 1 ? { id: 'one' } : {})],
+  ['only reads with another value', [], (attempt) => ledgers.get('a').run(count, attempt)],
+  ['starts a run with another value', [], (attempt) => child.get('1').start(attempt)],
+  ['gets further', [0, 1], (attempt) => bookEach(range(attempt))],
+  ['calls in another order', [1, 2], (attempt) => bookEach([attempt, 3 - attempt])],
+  [
+    'makes a new call before it repeats the others',
+    [1, 2, 3],
+    (attempt) => Promise.all([attempt > 1 && bookIn(3), bookEach(attempt > 1 ? [2, 1] : [1, 2])]),
+  ],
+])('a later attempt that %s goes on', async (_, booked, call) => {
+  const { act, run, caught, lines } = await startRetried(call)
+  await act(() => run.result())
+  expect([await lines(), caught]).toEqual([booked, []])
 })
 
 test.each<[string, typeof fillDisk, EntityCallOptions, number]>([

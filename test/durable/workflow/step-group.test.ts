@@ -30,6 +30,7 @@ function setUp(stored: Stored) {
       for (const step of group.steps) step.result ??= { value: 1 }
     },
     replayMismatch: (problem) => Promise.reject(new Error(problem)),
+    refuse() {},
     warn() {},
     onResult() {},
     onAnswer() {},

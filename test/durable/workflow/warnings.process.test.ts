@@ -5,7 +5,6 @@ import { declare, serve } from './support.ts'
 
 test.each<[string, (flow: Flow) => unknown, RegExp]>([
   ['for a lock that nobody releases', () => new Promise(() => {}), /no operation.*inside the step/],
-  ['for a timestamp as its delay', (flow) => flow.sleep('nap', flow.now() + 500), /'nap'.*new Date/],
 ])('a run that waits %s gets a warning', async (_, fn, cure) => {
   const job = declare('job', fn)
   const { act, log } = await serve([job])

@@ -307,13 +307,16 @@ describe('a shield', () => {
     expect(ran).toEqual(['a', 'b', 'c', 'd', 'undo'])
   })
 
-  test('waits for a running step that has lost to a timer', async () => {
+  test('waits for a running step, if a timer has begun it in another branch', async () => {
     const [held, ran] = [gate(), [] as string[]]
     await endOf(async (flow) => {
       const book = flow.step('book', () => held.pass().then(() => ran.push('book')))
-      await Promise.race([book, held.untilArrived()])
-      void delay(50).then(held.open)
-      await flow.shield(() => flow.step('undo', () => ran.push('undo')))
+      const undo = async () => {
+        await held.untilArrived()
+        void delay(50).then(held.open)
+        await flow.shield(() => flow.step('undo', () => ran.push('undo')))
+      }
+      await Promise.all([book, undo()])
     }, 'done')
     expect(ran).toEqual(['book', 'undo'])
   })
@@ -344,6 +347,67 @@ describe('a shield', () => {
     const { ran, play } = witness()
     await runAndReplay(play((step, flow) => Promise.all(['slow', 'a'].map((name) => flow.shield(() => step(name))))))
     expect(ran).toEqual(['a', 'slow'])
+  })
+})
+
+describe('a race against a plain timer', () => {
+  type Race = (step: Promise<string>) => Promise<string>
+  const builtIn: Race = (step) => Promise.race([step, delay(20, 'late')])
+  const byHand: Race = (step) =>
+    new Promise((resolve) => {
+      setTimeout(resolve, 20, 'late')
+      void step.then(resolve)
+    })
+  const rejecting: Race = (step) => Promise.race([nested(2, () => step), delay(20).then(fail)]).catch(() => 'late')
+
+  /** The payment ends only after the timer has won. */
+  function order(race: Race, after: (flow: Flow, tell: () => Promise<void>, pay: Promise<string>) => unknown) {
+    const [held, told] = [gate(), [] as string[]]
+    const fn = async (flow: Flow) => {
+      const pay = flow.step('pay', () => held.pass().then(() => 'paid'))
+      const winner = await race(pay)
+      held.open()
+      await after(flow, () => flow.step('tell', () => void told.push(winner)), pay)
+      return winner
+    }
+    return { fn, told }
+  }
+
+  test.each<[string, ...Parameters<typeof order>]>([
+    ['a shield follows', builtIn, (flow, tell) => flow.shield(tell)],
+    ['a shield follows a race by hand', byHand, (flow, tell) => flow.shield(tell)],
+    ['a shield follows its error', rejecting, (flow, tell) => flow.shield(tell)],
+    ['the code awaits the loser', builtIn, (_, tell, pay) => pay.then(tell)],
+  ])('is stuck, before the winner has an effect, if %s', async (_, race, after) => {
+    const { fn, told } = order(race, after)
+    expect((await endOf(fn, 'stuck')).problem).toMatch(/'pay' \(waves\.test.*plain timer.*timeoutMs/)
+    expect(told).toEqual([])
+  })
+
+  test.each([builtIn, byHand, rejecting])('keeps its winner in a replay if a step follows at once', async (race) => {
+    expect(await runAndReplay(order(race, (_, tell) => tell()).fn)).toEqual(['late', 'late'])
+  })
+
+  test('is stuck if a replay cannot wait until the timer wins again', async () => {
+    let ms = 20
+    const { fn, told } = order(
+      (step) => Promise.race([step, delay(ms, 'late', { ref: false })]),
+      (_, tell) => tell(),
+    )
+    const job = declare('job', (flow) => fn(flow).then(() => flow.receive('pickup')))
+    const { act } = await serve([job], { replay: true })
+    await act(() => job.get('1').start())
+    await act(() => until(job.get('1'), 'waiting'))
+    ms = DAY
+    await act(() => job.get('1').signal('pickup'))
+    expect((await act(() => until(job.get('1'), 'stuck'))).problem).toMatch(/'pay'.*plain timer/)
+    expect(told).toEqual(['late'])
+  })
+
+  test('is no mistake if the step wins, or if the error of the timer ends the function', async () => {
+    const quick = (flow: Flow) => Promise.race([flow.step('pay', () => 'paid'), delay(DAY, 'late', { ref: false })])
+    expect(await runAndReplay(quick)).toEqual(['paid', 'paid'])
+    await endOf((flow) => Promise.race([flow.step('pay', () => delay(200)), delay(20).then(fail)]), 'failed')
   })
 })
 
