@@ -1,3 +1,4 @@
+import { statSync } from 'node:fs'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { decodeUtf8 } from '../../node/input/decode-utf8.ts'
 import { areaLog } from '../../node/actor/log.ts'
@@ -11,6 +12,8 @@ import { MAX_ROSTER, openRotation } from './rotation.ts'
 /** The ledger file, which holds a mesh's bans and rotations. @limit Internal */
 const MAX_LEDGER_FILE_BYTES: number = 12 * 1024 * 1024
 const VERSION = 1
+/** Attempts to save a ledger that other programs keep changing. The last one overwrites. @limit Internal */
+const SAVE_ATTEMPTS = 20
 
 /** Reads the ledger of a mesh; undefined when there is none. @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE` */
 export async function readLedger(path: string, mesh: string): Promise<Ledger | undefined> {
@@ -28,7 +31,8 @@ export async function readLedger(path: string, mesh: string): Promise<Ledger | u
 }
 
 /** Merges changes saved by other local programs, then saves the ledger. */
-export async function saveLedger(path: string, ledger: Ledger): Promise<void> {
+export async function saveLedger(path: string, ledger: Ledger, attempts: number = SAVE_ATTEMPTS): Promise<void> {
+  const version = versionOf(path)
   const there = await readLedger(path, ledger.mesh).catch((error: unknown) => {
     // The file is sound, and may hold bans that this process lacks.
     if (shortageOf(error) !== undefined) throw error
@@ -36,7 +40,18 @@ export async function saveLedger(path: string, ledger: Ledger): Promise<void> {
     return undefined
   })
   if (there !== undefined) mergeLedger(ledger, there)
-  await overwriteLedger(path, ledger.content)
+  let isOutdated = false
+  // Another program may save a ban while this write waits for the disk.
+  await replacePrivateFile(path, JSON.stringify(textOf(ledger.content)), () => {
+    isOutdated = attempts > 1 && versionOf(path) !== version
+    return isOutdated
+  })
+  if (isOutdated) await saveLedger(path, ledger, attempts - 1)
+}
+
+function versionOf(path: string): string {
+  const file = statSync(path, { throwIfNoEntry: false })
+  return `${file?.ino} ${file?.mtimeMs}`
 }
 
 export async function overwriteLedger(path: string, content: LedgerContent): Promise<void> {

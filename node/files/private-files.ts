@@ -121,10 +121,11 @@ export async function readOrCreate(path: string, make: () => Uint8Array, mostByt
   return stored
 }
 
-/** Creates or replaces a private file atomically. */
-export async function replacePrivateFile(path: string, data: string | Uint8Array): Promise<void> {
+/** Creates or replaces a private file atomically. `isOutdated` is asked last, and true leaves the file as it is. */
+export async function replacePrivateFile(path: string, data: string | Uint8Array, isOutdated?: () => boolean): Promise<void> {
   const temporary = await writeBeside(path, data)
   try {
+    if (isOutdated?.() === true) return await rm(temporary)
     await renameOver(temporary, path)
   } catch (error) {
     await rm(temporary, { force: true })

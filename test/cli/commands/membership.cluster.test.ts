@@ -27,6 +27,7 @@ test('up, invite, join, members and leave make a mesh of two machines, and leave
   const said = await one.run('invite', '--mesh', 'studio', '--json', '--address', `/ip4/127.0.0.1/tcp/1/p2p/${ID}`)
   expect(JSON.parse(said.stdout)).toEqual({
     mesh: 'studio',
+    expires: expect.any(Number) as number,
     invitation: expect.stringMatching(/^greenroom:/) as string,
   })
   const invitation = await inviteBy(one, '--uses', '1', '--expires', '1h')

@@ -36,7 +36,7 @@ test('ban takes a reason, and its JSON names the roots that have confirmed', asy
   const home = new Machine(join(runtime.path, 'a'))
   const peer = await home.up('rex')
   const ban = JSON.parse(await home.run('ban', ID, '--reason', 'stolen on Monday', '--json')) as object
-  expect(ban).toEqual({ banned: expect.objectContaining({ id: ID }) as object, confirmed: ['rex'], unconfirmed: [] })
+  expect(ban).toMatchObject({ banned: { id: ID }, rotation: { epoch: 1 }, confirmed: ['rex'], unconfirmed: [] })
   expect(await home.run('ban')).toContain('stolen on Monday')
   await peer.stop()
 })
