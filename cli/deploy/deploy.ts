@@ -73,7 +73,7 @@ function readRequest(given: string | undefined, options: Options): Request {
   chooseSettings(options, source)
   const output = openOutput(options.json === true)
   const printer = new RolloutPrinter(name, output)
-  return { name, source, options, variables: givenVariables(options, printer.warnOnce), output, printer }
+  return { name, source, options, variables: givenVariables(options), output, printer }
 }
 
 /** Prints what a host like this machine would get. */
@@ -164,11 +164,8 @@ function requireSameSource({ name, source, options }: Request, { latest }: Deplo
   throw badOption(visible(`the deployment ${name} runs ${recorded}, and this is ${source.label}: ${cure}`))
 }
 
-function givenVariables(
-  { env = [], envFile = [] }: DeployOptions['deploy'],
-  warn: (message: string) => void,
-): GivenVariables {
-  const values = [...envFile.flatMap((file) => readEnvFile(file, warn)), ...readEnvFlags(env || [])]
+function givenVariables({ env = [], envFile = [] }: DeployOptions['deploy']): GivenVariables {
+  const values = [...envFile.flatMap(readEnvFile), ...readEnvFlags(env || [])]
   return { values: mergeVariables(values), replacesAll: env === false || envFile.length > 0 }
 }
 

@@ -28,7 +28,7 @@ export function readEnvFlags(flags: readonly string[]): Variables {
 }
 
 /** Reads a file as Node and dotenv do, but refuses the lines that they would skip or cut in silence. */
-export function readEnvFile(path: string, warn: (message: string) => void): Variables {
+export function readEnvFile(path: string): Variables {
   const text = decodeText(readBytes(path), path).replaceAll(/\r\n?/g, '\n')
   const entries = [...text.matchAll(ENTRY)].filter(([entry]) => !/^\s*(?:#|$)/.test(entry))
   // Node reads any --env-file on its command line, also a script's, so a pipe arrives empty.
@@ -45,7 +45,8 @@ export function readEnvFile(path: string, warn: (message: string) => void): Vari
     if (!VARIABLE_NAME.test(name)) throw badOption(`${place} is not NAME=value: correct it, or begin it with #`)
     if (!hasWholeQuotes(written))
       throw badOption(`${place}: the quotes of ${name} do not enclose its value; use a kind that it does not contain`)
-    if (CUTTING_HASH.test(written)) warn(`${place}: ${name} ends at its #, unless you put it in quotes`)
+    if (CUTTING_HASH.test(written))
+      throw badOption(`${place}: ${name} would end at its #: put the value in quotes, or a space before a comment`)
     return [name, parseEnv(`VALUE=${written}\n`)['VALUE'] ?? '']
   })
 }

@@ -225,7 +225,7 @@ export interface EntityScheduleOptions {
   /**
    * An IANA name, such as `Europe/Berlin`. Default: `UTC`.
    *
-   * Misleading abbreviations, such as `BST`, are refused.
+   * An offset such as `-05:00` works too. Misleading names, such as `BST`, `EST` and `Etc/GMT+5`, are refused.
    */
   readonly timeZone?: string
   /** The key of the entity that runs the function. Default: the function's name. */

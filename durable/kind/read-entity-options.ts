@@ -16,8 +16,8 @@ import { count, FIELD_TYPES, RETRY_TYPES, synchronous } from './option-types.ts'
 type Options = Required<EntityOptions<unknown>>
 type Functions = ReadonlyMap<string, unknown>
 
-/** JavaScript knows these abbreviations, but not as the zones that are usually meant. */
-const MISREAD_ZONES = /^(?:ART|AST|BST|ECT|NST|SST)$/i
+/** These abbreviations stand for several zones, and the sign of `Etc/GMT+5` is the opposite of UTC's. */
+const MISREAD_ZONES = /^(?:ART|AST|BST|CST|ECT|EST|IST|MST|NST|SST|Etc\/GMT[+-][1-9]\d?)$/i
 
 const RETRY = option.nested<EntityRetryOptions<unknown>>({
   ...RETRY_TYPES,
@@ -127,8 +127,10 @@ function timeZone(given: unknown, path: string): string {
   const name = option.string()(given, path)
   const read = resolveZone(name)
   if (read !== undefined && !MISREAD_ZONES.test(name)) return name
-  const fault = read === undefined ? 'is unknown' : `would be read as ${read}`
-  throw new InvalidArgument(`${path} ${showGiven(name)} ${fault}: use a name such as 'Europe/Berlin' or 'UTC'`)
+  const fault = read === undefined ? 'is unknown' : `is easily misread, and would mean ${read}`
+  throw new InvalidArgument(
+    `${path} ${showGiven(name)} ${fault}: use a name such as 'Europe/Berlin' or 'UTC', or an offset such as '-05:00'`,
+  )
 }
 
 function resolveZone(name: string): string | undefined {

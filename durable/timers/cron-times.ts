@@ -7,9 +7,6 @@ import type { Schedule } from '../kind/kind.ts'
 /** Returns the first time of a schedule after the given one. Both are milliseconds since 1970. */
 export type NextTime = (after: number) => number
 
-/** Abbreviations of several zones. They cause only a warning, because a released program may mean the zone that it gets. */
-const AMBIGUOUS_ZONES = /^(?:IST|CST|EST|MST)$/i
-
 /** @throws InvalidArgument if the pattern is malformed, or never matches */
 export function cronTimes(kind: string, { name, cron, timeZone }: Schedule): NextTime {
   try {
@@ -33,25 +30,6 @@ export function cronTimes(kind: string, { name, cron, timeZone }: Schedule): Nex
   }
 }
 
-/** Warnings of settings that are valid, but that other schedulers read in another way. */
-export function findAmbiguities({ cron, timeZone }: Schedule): string[] {
-  const warnings: string[] = []
-  const fields = fieldsOf(cron)
-  if (fields.includes('?') && /(?:^|,)\d/.test(fields.at(-1)!))
-    warnings.push('counts Monday as weekday 1, whereas Quartz and AWS count Sunday: write a name, such as mon')
-  if (AMBIGUOUS_ZONES.test(timeZone)) {
-    const read = Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone
-    warnings.push(
-      `reads the time zone ${timeZone} as ${read}: write the name that you mean, such as 'America/New_York'`,
-    )
-  }
-  if (/^Etc\/GMT[+-][1-9]/i.test(timeZone))
-    warnings.push(
-      `has the time zone ${timeZone}, whose sign is the opposite of UTC's: write a city, such as 'Europe/Berlin'`,
-    )
-  return warnings
-}
-
 function refuseMisread(cron: string): void {
   // croner would read the pattern as a single date.
   if (cron.includes(':')) throw new Error('it has a colon')
@@ -59,6 +37,8 @@ function refuseMisread(cron: string): void {
   const fields = fieldsOf(cron)
   if (fields.length === 6 && (fields[2] === '?' || fields[4] === '?'))
     throw new Error("it ends in a year, as in AWS: leave that out, and write weekdays as names and '?' as '*'")
+  if (fields.includes('?') && /(?:^|,)\d/.test(fields.at(-1)!))
+    throw new Error('its weekday 1 is Monday here, but Sunday in Quartz and AWS: write a name, such as mon')
 }
 
 function fieldsOf(cron: string): string[] {

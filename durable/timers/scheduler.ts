@@ -18,7 +18,7 @@ import { scheduledName, type StartedRun, startedRunsName } from '../store/timer-
 import { isParked } from '../store/timer-status.ts'
 import { newId } from '../transaction/invocation.ts'
 import { Alarm } from './alarm.ts'
-import { cronTimes, findAmbiguities, type NextTime } from './cron-times.ts'
+import { cronTimes, type NextTime } from './cron-times.ts'
 import { type Progress, progressUnder, ranByWrongClock, type Rule, timeAfter } from './schedule-progress.ts'
 import type { Timers } from './timers.ts'
 
@@ -66,7 +66,6 @@ export class Scheduler {
     const what = `running the schedule ${this.#schedule.name} of '${this.kind}'`
     const alarm: Alarm = new Alarm(context.scope, () => task.wake())
     const task = storeTask(context.scope, what, ENTITY_POLL_MS, async () => await this.#check(context, alarm))
-    for (const ambiguity of findAmbiguities(this.#schedule)) this.#warn(ambiguity)
     if (context.timers.owners.isActive(this.kind)) this.#since = Math.floor(wallTime())
     task.wake()
   }

@@ -122,7 +122,11 @@ export async function readOrCreate(path: string, make: () => Uint8Array, mostByt
 }
 
 /** Creates or replaces a private file atomically. `isOutdated` is asked last, and true leaves the file as it is. */
-export async function replacePrivateFile(path: string, data: string | Uint8Array, isOutdated?: () => boolean): Promise<void> {
+export async function replacePrivateFile(
+  path: string,
+  data: string | Uint8Array,
+  isOutdated?: () => boolean,
+): Promise<void> {
   const temporary = await writeBeside(path, data)
   try {
     if (isOutdated?.() === true) return await rm(temporary)

@@ -231,7 +231,8 @@ export class OwnTrees {
     const file = join(folder, 'package.json')
     const json = this.#resolver.packageIn(folder)!
     const { warn } = this.#context
-    if (json === UNREADABLE) warn(`${file} is not a valid JSON object, so its field greenroom is not read`)
+    // Its field greenroom may keep files from being sent.
+    if (json === UNREADABLE) throw new InvalidArgument(`${file} is not a valid JSON object: correct it`)
     const settings = await readSettings(folder, json, warn)
     const { files, named, hostPackages } = settings
     const needs = this.#reach(file, 'plain')

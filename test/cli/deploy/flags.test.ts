@@ -11,19 +11,17 @@ import { command } from '../../deploy/support.ts'
 
 const directory = useRuntimeDir()
 
-const FILE = `# The shop's settings\n\nexport A=1\n  B = two words # why\nC="x\ny#z"\nD='a"b\\n'\nE=\nF=é=ü\nG=ab#cd`
+const FILE = `# The shop's settings\n\nexport A=1\n  B = two words # why\nC="x\ny#z"\nD='a"b\\n'\nE=\nF=é=ü\nG=ab #cd`
 
 test.each([
   ['UTF-8', Buffer.from(FILE)],
   ['a byte order mark and CRLF', Buffer.from(`\uFEFF${FILE.replaceAll('\n', '\r\n')}\r\n`)],
   ['UTF-16', Buffer.from(`\uFEFF${FILE}`, 'utf16le')],
-])('an env file with %s is read as dotenv reads it, with a warning for a cut value', (_how, bytes) => {
+])('an env file with %s is read as dotenv reads it', (_how, bytes) => {
   const file = join(directory.path, 'prod.env')
   writeFileSync(file, bytes)
-  const warnings: string[] = []
-  const read = Object.fromEntries(readEnvFile(file, (text) => warnings.push(text)))
+  const read = Object.fromEntries(readEnvFile(file))
   expect(read).toEqual({ A: '1', B: 'two words', C: 'x\ny#z', D: 'a"b\\n', E: '', F: 'é=ü', G: 'ab' })
-  expect(warnings).toEqual([expect.stringMatching(/line 10 .*G ends at its #/)])
 })
 
 test.each([
@@ -36,14 +34,13 @@ test.each([
   expect(stderr).toMatch(new RegExp(`prod.env ${problem}.*: save it with the encoding UTF-8`))
 })
 
-test.each([
-  ['A=#k9Tq', 1],
-  ['A= # none yet', 0],
-  ['A="#k9Tq"', 0],
-])('the line %j of an env file gets %i warnings', (line, count) => {
-  const warnings: string[] = []
-  readEnvFile(new Site(directory.path, 1).put('prod.env', line), (text) => warnings.push(text))
-  expect(warnings).toHaveLength(count)
+test('an env file is refused where a # would cut a value', () => {
+  const read = (line: string) => readEnvFile(new Site(directory.path, 1).put('prod.env', `Z=1\n${line}`)).at(-1)
+  for (const line of ['A=#k9Tq', 'A=k9#Tq']) expect(() => read(line)).toThrow(/line 2 .*A would end at its #/)
+  expect(['A= # none yet', 'A="#k9Tq"'].map(read)).toEqual([
+    ['A', ''],
+    ['A', '#k9Tq'],
+  ])
 })
 
 test.each([

@@ -190,13 +190,10 @@ describe('a schedule', () => {
   })
 
   test.each([
-    [{ cron: '0 0 12 ? * 2' }, ['Quartz']],
-    [{ cron: '@daily', timeZone: 'EST' }, ['time zone EST']],
-    [{ cron: '@daily', timeZone: 'Etc/GMT+5' }, ['sign']],
-    [{ cron: '0 15 10 ? * MON-FRI', timeZone: 'CET' }, []],
-  ])('%j is accepted, with a warning if it is ambiguous', async (schedule, warnings) => {
-    const { log } = await serve(scheduled(schedule))
-    expect(log).toEqual(warnings.map((text) => expect.stringContaining(text)))
+    { cron: '@daily', timeZone: '-05:00' },
+    { cron: '0 15 10 ? * MON-FRI', timeZone: 'CET' },
+  ])('%j is accepted', async (schedule) => {
+    expect((await serve(scheduled(schedule))).log).toEqual([])
   })
 
   test('that is invalid gets an error with the cure', async () => {
@@ -204,9 +201,20 @@ describe('a schedule', () => {
     expect(() => scheduled({ cron: '@daily', timeZone: 'Berlin' })).toThrow("such as 'Europe/Berlin'")
     expect(() => scheduled({ cron: '@daily', timezone: 'UTC' } as never)).toThrow('timeZone')
     expect(() => scheduled({ cron: '@daily', timeZone: 'BST' })).toThrow('Asia/Dhaka')
+    for (const timeZone of ['EST', 'ist', 'Etc/GMT+5'])
+      expect(() => scheduled({ cron: '@daily', timeZone })).toThrow('misread')
     expect(() => scheduled({ cron: '@daily', overlap: 'allow' } as never)).toThrow('skip')
     const { mesh } = await serve(scheduled(), 0)
-    for (const cron of ['', '03:00', '0 3 * *', '0 25 * * *', '0 0 30 2 *', '0 10 * * ? *', '0 10 ? * MON *']) {
+    for (const cron of [
+      '',
+      '03:00',
+      '0 3 * *',
+      '0 25 * * *',
+      '0 0 30 2 *',
+      '0 10 * * ? *',
+      '0 10 ? * MON *',
+      '0 0 12 ? * 2',
+    ]) {
       const error = await failureOf(mesh.startActor('a', { modules: [scheduled({ cron })] }))
       expect(error).toMatchObject({
         code: 'INVALID_ARGUMENT',
