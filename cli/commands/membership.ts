@@ -60,6 +60,6 @@ export async function leaveMesh(options: MembershipOptions['leave']): Promise<nu
   if (!output.json && entities !== undefined)
     await output.line(`its entities remain in ${visible(entities)}: 'greenroom entities --mesh ${mesh}' reads them`)
   if (!output.json && data !== undefined)
-    await output.line(`the persisted data of its deployments remains in ${visible(data)}`)
+    await output.line(`the files that its deployments have written remain in ${visible(data)}`)
   return left ? 0 : 1
 }

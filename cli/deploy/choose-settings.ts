@@ -18,10 +18,9 @@ type Options = DeployOptions['deploy']
 /** All that the flags say about a release, except its variables. */
 export type Chosen = Pick<Release, 'groups' | 'main' | 'drainMs' | 'stopFirst'> & { readonly settings: Settings }
 
-/** Applies the flags to the settings of the latest release. @throws CommandError, InvalidArgument */
-export function chooseSettings(options: Options, source: Source, latest?: Release): Chosen {
+/** Applies the flags to the latest release, and to the settings that stay. @throws CommandError, InvalidArgument */
+export function chooseSettings(options: Options, source: Source, latest?: Release, before: Settings = {}): Chosen {
   const { isFolder, root } = source
-  const before = latest?.settings ?? {}
   if (isFolder && options.main) throw badOption('--main is for a file: a folder runs its start script, or --command')
   if (!isFolder && options.command) throw badOption('--command is for a folder, as in: greenroom deploy . --command …')
   if (!isFolder && (options.releaseCommand || options.assets))
@@ -47,7 +46,7 @@ export function chooseSettings(options: Options, source: Source, latest?: Releas
       instances: change(before.instances, options.instances, readInstances),
       memoryMb: change(before.memoryMb, options.memory, readMemory),
       startMs: change(before.startMs, options.startTimeout, (ms) => option.milliseconds(1)(ms, '--start-timeout')),
-      persist: change(before.persist, options.persist, (paths) => readPaths('--persist', paths, root)),
+      ...chooseFolders(options, before, root),
       envFiles: change(before.envFiles, options.envFile, (files) => files.map((file) => relative(root, resolve(file)))),
     },
   }
@@ -61,6 +60,17 @@ function change<Flag, T>(
 ): T | undefined {
   if (flag === undefined) return before
   return flag === false ? undefined : read(flag)
+}
+
+/** Each flag adds to its list, so that naming one folder never hides another. It takes its paths off the other list. */
+function chooseFolders(options: Options, before: Settings, root: string): Pick<Settings, 'persist' | 'discard'> {
+  const choose = (own: 'persist' | 'discard', other: 'persist' | 'discard'): string[] | undefined => {
+    const taken = readPaths(`--${other}`, options[other] || [], root)
+    const staying = options[own] === false ? [] : (before[own] ?? []).filter((path) => !taken.includes(path))
+    const paths = readPaths(`--${own}`, [...staying, ...(options[own] || [])], root)
+    return paths.length === 0 ? undefined : paths
+  }
+  return { persist: choose('persist', 'discard'), discard: choose('discard', 'persist') }
 }
 
 /** One instance needs no setting, and so no new release of greenroom on the host. */
@@ -106,11 +116,12 @@ function readMemory(text: string): number {
 }
 
 /** Returns the paths below the project's root, without those that another covers. */
-function readPaths(flag: '--persist' | '--assets', given: readonly string[], root: string): string[] {
+function readPaths(flag: '--persist' | '--discard' | '--assets', given: readonly string[], root: string): string[] {
   const paths = given.map((written) => {
     const below = isAbsolute(written) ? relative(root, written) : written
     const path = posix.normalize(below.replaceAll('\\', '/')).replace(/\/$/, '')
-    if (isInnerPath(path)) return path
+    // In a workspace, a program can also write above its own folder.
+    if (isInnerPath(path) || flag === '--discard') return path
     throw badOption(
       `${flag} ${written} is not below ${root}: give a path such as ${flag === '--assets' ? 'dist/assets' : 'uploads'}`,
     )

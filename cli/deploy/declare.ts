@@ -78,10 +78,16 @@ function declare(declaration: Declaration) {
       .option('--no-env', 'removes all its variables')
       .option(
         '--persist <paths>',
-        'folders of the project that outlast a version; default as before',
+        'folders of the project that outlast a version, besides those of earlier deploys',
         (text, before?: string[]) => readWords(text, before || []),
       )
       .option('--no-persist', 'keeps no folder any longer')
+      .option(
+        '--discard <paths>',
+        'folders whose written files are deleted with their version, besides those of earlier deploys; . for all',
+        (text, before?: string[]) => readWords(text, before || []),
+      )
+      .option('--no-discard', 'discards no folder any longer')
       .option('--memory <size>', 'replaces an instance that uses more, such as 512M; default as before, or no limit')
       .option('--no-memory', 'has no memory limit any longer')
       .option('--start-timeout <time>', 'how long it may take to be ready; default as before, or 60s', readDuration)
@@ -103,8 +109,9 @@ function declare(declaration: Declaration) {
         '--ignore-runs',
         'goes ahead even if open runs do not fit the release, or its fields fail on stored states; not remembered',
       )
-      .option('--rollback', 'returns to the last good release, with its settings and variables')
+      .option('--rollback', 'returns to the last good release, with its settings')
       .option('--keep-env', 'with --rollback: keeps the current variables, such as a secret that was replaced')
+      .option('--restore-env', 'with --rollback: returns to the variables of that release too')
       .option('--to <release>', "with --rollback: a number or version that 'greenroom releases' lists"),
     deployments: declaration.ofMesh('deployments', 'lists the deployments, with the version and state on each host', [
       'greenroom deployments',

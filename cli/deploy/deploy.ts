@@ -18,12 +18,13 @@ import { readDeploymentName, whyNotVariables } from '../../deploy/records/shapes
 import { chooseRollout } from '../../deploy/rollout/choose-rollout.ts'
 import { DeployedCode } from '../../deploy/rollout/deployed-code.ts'
 import type { Hosts } from '../../deploy/rollout/hosts.ts'
+import { inheritedSettings } from '../../deploy/rollout/inherited-settings.ts'
 import { releaseSender } from '../../deploy/rollout/send-release.ts'
 import { findSource, type Source } from '../../deploy/rollout/source.ts'
 import { chooseSettings } from './choose-settings.ts'
 import type { DeployOptions } from './declare.ts'
 import { readSelector } from './find-typed.ts'
-import { followRollout } from './follow-rollout.ts'
+import { followRollout, hostsNow } from './follow-rollout.ts'
 import { readEnvFile, readEnvFlags } from './read-variables.ts'
 import { rollBack } from './roll-back.ts'
 import { RolloutPrinter } from './rollout-printer.ts'
@@ -55,7 +56,8 @@ export async function deploy(given: string | undefined, options: Options): Promi
   if (options.rollback === true) return await rollBack(given, options)
   if (options.to !== undefined)
     throw badOption('--to chooses the release of a rollback: give --rollback too, or --on for hosts')
-  if (options.keepEnv === true) throw badOption('--keep-env is for --rollback: a deploy keeps the variables anyway')
+  if (options.keepEnv === true || options.restoreEnv === true)
+    throw badOption('--keep-env and --restore-env are for --rollback: a deploy keeps the variables anyway')
   const request = readRequest(given, options)
   if (options.dryRun === true) return await dryRun(request)
   return await withHosts(options, async (hosts, meshView) => await deployToHosts(request, hosts, meshView))
@@ -89,7 +91,8 @@ async function dryRun({ name, source, options, variables, output, printer }: Req
   if (start?.release !== undefined) printer.tell(`one host would run the release command: ${start.release}`)
   if (start?.before !== undefined) printer.tell(`each host would first run: ${start.before}`)
   if (start !== undefined) printer.tell(`each instance of ${name} would run: ${start.run}`)
-  if (start?.isSimple === false) warn('that script cannot share its port, so each rollout would stop it first')
+  if (start?.isSimple === false)
+    warn('that script cannot share its port, so each rollout would lose requests, and need --stop-first')
   if (variables.values.length > 0) printer.tell(`it would get ${variables.values.map(([one]) => one).join(', ')}`)
   return EXIT.done
 }
@@ -103,7 +106,7 @@ async function deployToHosts(request: Request, hosts: Hosts, meshView: MeshView)
   const rollout = chooseRollout({ ...options, on }, deployment, hosts, source.isFolder)
 
   warnOfAbsentHosts(deployment, warn)
-  const chosen = chooseSettings(options, source, deployment.latest)
+  const chosen = chooseSettings(options, source, deployment.latest, inheritedSettings(deployment))
   requirePort(chosen.settings)
   requireOwnDomains(name, chosen.settings, hosts)
   const variables = await chooseVariables(request.variables, deployment, meshView, { warn, stamp: rollout.draft.stamp })
@@ -120,12 +123,10 @@ async function deployToHosts(request: Request, hosts: Hosts, meshView: MeshView)
       output,
     )
   } catch (error) {
-    // The next deploy would otherwise start the new code without its migration.
-    if (
-      settings.releaseCommand !== undefined &&
-      settings.releaseCommand !== deployment.latest?.settings?.releaseCommand
-    )
-      warn('the hosts may not remember the flags of a deploy that has failed: give --release-command again next time')
+    // A deploy may fail before a host has its order, and hosts of the last release remember no failed deploy.
+    const { releaseCommand } = inheritedSettings(deploymentOf(name, (await hostsNow(meshView))?.answers ?? []))
+    if (settings.releaseCommand !== undefined && settings.releaseCommand !== releaseCommand)
+      warn('no host has remembered the release command: give --release-command again next time')
     throw error
   } finally {
     await code.close()

@@ -42,7 +42,7 @@ export async function printVersions(
 }
 
 /** It also works after Ctrl-C, and never throws. */
-async function hostsNow(meshView: MeshView): Promise<Hosts | undefined> {
+export async function hostsNow(meshView: MeshView): Promise<Hosts | undefined> {
   const timeoutMs = currentScope().cancelled ? LAST_ANSWER_MS : undefined
   // The answers only add to a rollout's result, and an error here must not hide that.
   return await new CancelScope().run(readHosts, meshView, timeoutMs).catch(() => undefined)

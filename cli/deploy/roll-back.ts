@@ -13,6 +13,7 @@ import {
   noPrevious,
   prepareRollback,
   type RollbackRequest,
+  whyChooseVariables,
 } from '../../deploy/rollout/prepare-rollback.ts'
 import { originOf } from '../../deploy/rollout/rollback.ts'
 import { type Deployment, deploymentOf } from '../../deploy/status/merged-deployment.ts'
@@ -41,6 +42,7 @@ const NOT_IN_ROLLBACK = [
   'memory',
   'startTimeout',
   'persist',
+  'discard',
   'keep',
 ] as const
 /** Shorter texts of `--to` are a release's number. */
@@ -51,6 +53,8 @@ export async function rollBack(given: string | undefined, options: Options): Pro
   const refused = NOT_IN_ROLLBACK.filter((key) => options[key] !== undefined)
   const flags = refused.map((key) => `--${key.replace(/[A-Z]/, '-$&').toLowerCase()}`)
   if (flags.length > 0) throw badOption(`--rollback restores the previous settings: leave out ${flags.join(', ')}`)
+  if (options.keepEnv === true && options.restoreEnv === true)
+    throw badOption('give --keep-env or --restore-env, not both')
   return await withHosts(options, async (hosts, meshView, output) => {
     const deployment = deploymentOf(findName(options.name ?? given, hosts), hosts.answers)
     const printer = new RolloutPrinter(deployment.name, output)
@@ -62,11 +66,14 @@ export async function rollBack(given: string | undefined, options: Options): Pro
       to: options.to === undefined ? undefined : findRelease(options.to, deployment, hosts),
       insistsOnTrial: options.trial !== undefined,
       stopFirst: options.stopFirst,
-      keepsVariables: options.keepEnv === true,
+      keepsVariables: options.restoreEnv === true ? false : options.keepEnv,
       mesh: meshView,
       onEvent: printer.onEvent,
     }
     const rollback = await chooseRollback(request)
+    const why =
+      options.dryRun === true && options.restoreEnv !== true ? whyChooseVariables(rollback.variables) : undefined
+    if (why !== undefined) printer.warnOnce(why)
     if (options.dryRun === true) await printTarget(deployment.name, rollback, request.placement.targets, output)
     else await followRollout(await prepareRollback(rollback, request), meshView, printer, output)
   })

@@ -1,5 +1,6 @@
 import { describeError } from '../../node/errors/errors.ts'
 import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
+import type { Listener } from '../preload/messages.ts'
 import type { PreloadLink } from '../process/preload-link.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
 import type { Symptom } from './decide-restart.ts'
@@ -14,6 +15,18 @@ const REFUSALS_OF_HOST = new Set([301, 302, 307, 308, 400, 403, 421])
 export interface FailedCheck {
   readonly symptom: Symptom
   readonly why: string
+}
+
+/** The status of `/` on a server. Undefined if it gives none in time, as one that speaks only WebSocket. */
+export async function rootStatus(
+  listener: Listener | undefined,
+  port: number,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  const request = async (timeout: AbortSignal): Promise<number> =>
+    await healthStatus(listener, { port, health: '/' }, timeout)
+  // No answer is the result. The caller's next wait reports an abort.
+  return await withLoopTimeout(HEALTH_TIMEOUT_MS, request, { signal }).catch(() => undefined)
 }
 
 /** Asks one process for `--health`, and returns undefined if it passes. @throws only the signal's reason */

@@ -13,7 +13,7 @@ import type {
   StoredRecord,
 } from '../records/deployment.ts'
 import { acceptOrder, requireNewerSerial } from '../policy/accept-order.ts'
-import { bringsCode, variablesIn, withoutReleases, withPlan } from '../policy/next-record.ts'
+import { bringsCode, variablesIn, withAttempt, withoutReleases, withPlan } from '../policy/next-record.ts'
 import { isFor } from '../policy/next-step.ts'
 import { runReleaseCommand } from '../process/release-command.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
@@ -133,6 +133,9 @@ export class Orders {
         recordChange(runtime, { type: 'deployed', subject: deployer.subject(name, running), by, from, to })
       isNew = hasStarted
     }
+    const onPrepared = async (): Promise<void> => {
+      if (release.origin === undefined) await records.update(name, (record) => withAttempt(record, release))
+    }
     const beforeStart = async (context: ReleaseContext): Promise<void> => {
       if (progress === undefined) return
       await runReleaseCommand(context, caller, progress.write)
@@ -145,7 +148,9 @@ export class Orders {
       stopFirst: release.stopFirst,
       caller,
       commit,
+      onPrepared,
       beforeStart,
+      refusesLoss: order.refusesLoss,
       runCheck,
     })
     return isNew

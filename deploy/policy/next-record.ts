@@ -45,6 +45,13 @@ export function withoutCurrent(before: StoredRecord, self: Host): StoredRecord {
   return tidy({ ...before, current: undefined, others: releasesOf(before) }, self)
 }
 
+/** The record after a deploy has begun. */
+export function withAttempt(before: StoredRecord, { serial, settings = {} }: Release): StoredRecord {
+  const { releaseCommand, persist, discard } = settings
+  if ((releaseCommand ?? persist ?? discard) === undefined) return before
+  return { ...before, attempt: { serial, releaseCommand, persist, discard } }
+}
+
 export function withoutReleases({ name, serial, hosts, plan }: StoredRecord): StoredRecord {
   return { name, serial, hosts, plan }
 }
@@ -93,7 +100,7 @@ function withVariables(record: StoredRecord, { release, variables }: SentRelease
 
 /** Drops the releases and variables that are no longer kept, and derives `hosts` and `previous`. */
 function tidy(record: StoredRecord, self: Host): StoredRecord {
-  const { name, serial, plan, current } = record
+  const { name, serial, plan, current, attempt } = record
   const byId = new Map(releasesOf(record).map((release) => [release.id, release]))
   const previous = current && previousOf(current, plan, byId)
   const others = [...new Set(rolloutsToKeep(record, self).map(({ release }) => release))]
@@ -104,7 +111,7 @@ function tidy(record: StoredRecord, self: Host): StoredRecord {
   const hosts = assignmentsOf(plan)
     .filter(({ isRemoved }) => !isRemoved)
     .map((host) => ({ name: host.name, id: host.id }))
-  return { name, serial, hosts, current, previous, others, secrets, plan }
+  return { name, serial, hosts, current, previous, others, attempt, secrets, plan }
 }
 
 function isMergedInto(running: Rollout, rollout: Rollout, plan: Plan): boolean {

@@ -37,6 +37,7 @@ export interface Listener {
   readonly address: Address
   /** A port on 127.0.0.1 that reaches only this server. A server on a Unix socket has none. */
   readonly privatePort: number | undefined
+  readonly isHttp: boolean
   readonly isTls: boolean
   readonly isHttp2: boolean
 }

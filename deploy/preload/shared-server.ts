@@ -191,6 +191,7 @@ export class SharedServer {
         key,
         address: path ?? this.#address()!,
         privatePort,
+        isHttp: SharedServer.speaksHttp(server),
         isTls: 'setSecureContext' in server,
         isHttp2: 'updateSettings' in server,
       }

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import { checkHealth } from '../health/check-health.ts'
+import { checkHealth, rootStatus } from '../health/check-health.ts'
 import { scaled, SETTLE_MS } from '../waits.ts'
 import type { PreloadLink } from './preload-link.ts'
 import type { ReleaseContext } from './release-context.ts'
@@ -48,6 +48,7 @@ export class Readiness {
     if (port === undefined) await this.#untilSettled(settleMs)
     else await this.#untilListening(port, isProven ? 0 : scaled(settleMs))
     if (health !== undefined) await this.#untilHealthy(health)
+    else if (!isProven && this.#context.mustStartHealthy) await this.#untilNoServerError()
     this.lack = 'its event loop is blocked'
     this.#link.accept()
     while (!this.#link.isAccepting) await this.#pause(READY_POLL_MS)
@@ -106,6 +107,23 @@ export class Readiness {
       if (error !== waiver.reason) throw error
     }
     this.unhealthy = this.lack
+  }
+
+  /** Without `--health`, an HTTP server must not answer `/` with 5xx. */
+  async #untilNoServerError(): Promise<void> {
+    const { release, hasServed } = this.#context
+    const port = release.settings?.port ?? portOf(this.#link.listeners.values().next().value?.address ?? '')
+    const listener = this.#link.listeners.values().find(({ address }) => portOf(address) === port)
+    if (port === undefined || listener?.isHttp === false) return
+    for (;;) {
+      const status = await rootStatus(listener, port, this.#signal)
+      if (status === undefined || status < 500) return
+      // The old version answers on the shared port. If it fails too, as without its database, a rollback must go on.
+      const shared = listener && { ...listener, privatePort: port }
+      if (hasServed && ((await rootStatus(shared, port, this.#signal)) ?? 500) >= 500) return
+      this.lack = `/ answers with status ${status}. If that is as it should be, give --health with another path`
+      await this.#pause(HEALTH_RETRY_MS)
+    }
   }
 
   async #listens(port: number): Promise<boolean> {

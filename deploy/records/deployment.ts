@@ -29,11 +29,16 @@ export interface Settings {
   readonly startMs?: number | undefined
   /** Paths below the project's root. */
   readonly persist?: readonly string[] | undefined
+  /** The paths whose written files a deploy may delete, unless they are persisted. `.` stands for all. */
+  readonly discard?: readonly string[] | undefined
   /** Relative to the project's root. Later deploys do not send these files either. */
   readonly envFiles?: readonly string[] | undefined
   /** The id is random, and changes with any value. */
   readonly variables?: { readonly id: string; readonly names: readonly string[] } | undefined
 }
+
+/** The settings that outlast a failed deploy and a rollback, because the next deploy could lose data without them. */
+export type LastingSettings = Pick<Settings, 'releaseCommand' | 'persist' | 'discard'>
 
 /** A folder's start script, in parts for the shell. */
 export interface Start {
@@ -110,6 +115,8 @@ export interface DeployOrder extends Change {
   readonly variables?: Variables | undefined
   /** Whether the host checks the open runs of workflows. */
   readonly checksRuns: boolean
+  /** Whether the host refuses a change that would hide written files or lose requests. A rollback goes on. */
+  readonly refusesLoss?: boolean | undefined
 }
 
 export interface DeployOutcome {
@@ -140,6 +147,8 @@ export interface DeploymentRecord extends Change {
   readonly previous?: Release | undefined
   /** The other releases that the host keeps. */
   readonly others?: readonly Release[] | undefined
+  /** The last deploy with such settings that this host has begun. It may have failed. */
+  readonly attempt?: (LastingSettings & { readonly serial: number }) | undefined
 }
 
 /** A record as it is on the disk. */

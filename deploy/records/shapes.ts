@@ -35,7 +35,7 @@ const MAX_DEPLOYMENT_NAME_BYTES = 64
 
 /** Highest `--instances`. @limit Deployments */
 export const MAX_INSTANCES = 256
-/** Paths of one deployment's `--persist`, and of its `--assets`. More are refused. @limit Deployments */
+/** Paths of one deployment's `--persist`, of its `--discard`, and of its `--assets`. More are refused. @limit Deployments */
 export const MAX_PERSISTED = 64
 /** The paths that stayed behind which a release lists. Errors about others are not explained. @limit Internal */
 export const MAX_LEFT_OUT = 200
@@ -68,6 +68,7 @@ const settings = shape.object({
   memoryMb: shape.optional(shape.integer(1)),
   startMs: shape.optional(shape.between(1, MAX_TIMEOUT_MS)),
   persist: shape.optional(shape.list(innerPath, MAX_PERSISTED)),
+  discard: shape.optional(shape.list(anyPath, MAX_PERSISTED)),
   envFiles: shape.optional(shape.list(anyPath, MAX_PERSISTED)),
   variables: shape.optional(shape.object({ id: word, names: shape.list(word, MAX_VARIABLES_BYTES) })),
 })
@@ -114,6 +115,7 @@ const RECORD_FIELDS = {
   current: shape.optional(release),
   previous: shape.optional(release),
   others: shape.optional(shape.list(release)),
+  attempt: shape.optional(shape.object({ ...settings.fields, serial: shape.count })),
 }
 export const STORED_RECORD = shape.object({
   ...RECORD_FIELDS,
@@ -124,6 +126,7 @@ const DEPLOY_ORDER = shape.object({
   release: ordered,
   variables: shape.optional(variables),
   checksRuns: shape.boolean,
+  refusesLoss: shape.optional(shape.boolean),
 })
 const OUTCOME = shape.object({ hasStarted: shape.boolean, notes })
 const PROGRESS = shape.variant('type', [

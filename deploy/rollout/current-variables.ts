@@ -1,4 +1,4 @@
-import { type Release, releasesOf } from '../records/deployment.ts'
+import { type Ordered, type Release, releasesOf } from '../records/deployment.ts'
 import { spreads, type VariableStamps } from '../policy/plan.ts'
 import { changedNames, hasNews, mergeVariables, type StampedVariables } from '../policy/variable-stamps.ts'
 import type { Deployment } from '../status/merged-deployment.ts'
@@ -32,7 +32,7 @@ export function stampsOf(release: Release | undefined): VariableStamps {
 
 /** @throws RolloutError */
 export async function valuesOf(
-  release: Release | undefined,
+  release: Ordered | undefined,
   { name, records }: Deployment,
   mesh: MeshAccess,
 ): Promise<StampedVariables['values']> {

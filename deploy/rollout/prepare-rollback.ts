@@ -26,8 +26,8 @@ export interface RollbackRequest extends ChosenRollout {
   readonly insistsOnTrial: boolean
   /** Default: whether either release asks for it. */
   readonly stopFirst: boolean | undefined
-  /** Whether the current variables stay, in place of those of the release. */
-  readonly keepsVariables: boolean
+  /** Whether the current variables stay, in place of those of the release. Undefined requires that they are the same. */
+  readonly keepsVariables: boolean | undefined
   readonly mesh: MeshAccess
   readonly onEvent: OnEvent
 }
@@ -40,21 +40,24 @@ export async function chooseRollback(request: RollbackRequest): Promise<ChosenRo
   const rollback = to === undefined ? toLastGood(request) : { isRepeated: false, target: to, undone: undefined }
   warnOfTarget(rollback.target, request)
   await warnOfMigrations(rollback.target, request)
-  const variables = await (keepsVariables
+  const variables = await (keepsVariables === true
     ? keptVariables(deployment, mesh)
     : restoredVariables(rollback.target, deployment, mesh))
-  warnOfVariables(variables, request)
   return { ...rollback, variables }
 }
 
-/** Gets the release to the hosts, and returns the rollout to it. @throws RolloutError `NO_PREVIOUS_VERSION` */
+/** Gets the release to the hosts, and returns the rollout to it. @throws RolloutError `NO_PREVIOUS_VERSION`, `DEPLOY_REFUSED` */
 export async function prepareRollback(rollback: ChosenRollback, request: RollbackRequest): Promise<RolloutRequest> {
-  const { deployment, hosts, draft, placement, checksRuns, to, insistsOnTrial } = request
+  const { deployment, hosts, draft, placement, checksRuns, to, insistsOnTrial, mesh } = request
   const { target, variables } = rollback
   const apart = to === undefined ? hostsApart(deployment, rollback) : []
   const together = placement.targets.filter((host) => !includesHost(apart, host))
   const only = together.length < placement.targets.length ? { hosts: together, where: [] } : draft.only
-  const releases = releasesFor(rollback, await copyToTargets(target, together, request), request)
+  const now = await copyToTargets(target, together, request)
+  const releases = releasesFor(rollback, now, request)
+  // A host that lacks the target returns to an earlier release, which has variables of its own.
+  if (request.keepsVariables === undefined)
+    for (const release of releases.values()) requireSameVariables(await restoredVariables(release, now, mesh))
   const isProven = isGoodRelease(deployment.plan, target) && !insistsOnTrial
   return {
     draft: { ...draft, only, origin: originOf(target), isProven, variableStamps: variables.stampsAt(draft.stamp) },
@@ -81,18 +84,21 @@ function warnOfTarget(target: Release, { deployment: { plan, latest }, onEvent }
   const release = `release ${originOf(target)}`
   if (!isGoodRelease(plan, target))
     onEvent({ type: 'warning', text: `warning: ${release} has not passed its trial, so it gets another` })
-  const dropped = latest?.settings?.persist?.filter((path) => target.settings?.persist?.includes(path) !== true) ?? []
   const lost = latest?.settings?.domains?.filter((domain) => target.settings?.domains?.includes(domain) !== true) ?? []
   if (lost.length > 0) onEvent({ type: 'warning', text: `warning: ${release} does not have --domain ${lost.join()}` })
-  if (dropped.length === 0) return
-  const text = `warning: ${release} does not persist ${dropped.join(', ')}: give --persist again with the next deploy`
-  onEvent({ type: 'warning', text })
 }
 
-function warnOfVariables({ changed, isExact }: RollbackVariables, { onEvent }: RollbackRequest): void {
-  if (changed.length === 0) return
-  const what = `this rollback ${isExact ? 'changes' : 'may change'} ${changed.join(', ')}`
-  onEvent({ type: 'warning', text: `warning: ${what}: --keep-env keeps the current variables instead` })
+/** Why the user must choose the variables, if so. Old ones may hold a replaced secret, and new ones may not fit the code. */
+export function whyChooseVariables({ changed, isExact }: RollbackVariables): string | undefined {
+  if (changed.length === 0) return undefined
+  const cure = 'give --keep-env to keep the current variables, or --restore-env to return to those of that release'
+  return `this rollback ${isExact ? 'changes' : 'may change'} ${changed.join(', ')}: ${cure}`
+}
+
+/** @throws RolloutError `DEPLOY_REFUSED` */
+function requireSameVariables(variables: RollbackVariables): void {
+  const why = whyChooseVariables(variables)
+  if (why !== undefined) throw new RolloutError('DEPLOY_REFUSED', why)
 }
 
 async function warnOfMigrations(target: Release, { deployment, mesh, onEvent }: RollbackRequest): Promise<void> {

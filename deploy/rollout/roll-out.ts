@@ -235,7 +235,7 @@ class RunningRollout {
   }
 
   #orderOf(release: Ordered): DeployOrder {
-    const { deployment, placement, draft, variables, checksRuns } = this.#request
+    const { deployment, placement, draft, variables, checksRuns, target } = this.#request
     const { hosts } = placement.change.rule === undefined ? deployment : placement.change
     return {
       name: deployment.name,
@@ -245,6 +245,7 @@ class RunningRollout {
       release: { ...release, rollout: this.#rollout! },
       variables,
       checksRuns,
+      refusesLoss: target === undefined,
     }
   }
 

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { derivedId } from '../policy/merge-variables.ts'
 import type { VariableStamps } from '../policy/plan.ts'
 import { changedNames, restamp } from '../policy/variable-stamps.ts'
-import { type Ordered, type Release, type Variables, withVariableList } from '../records/deployment.ts'
+import { type Ordered, type Variables, withVariableList } from '../records/deployment.ts'
 import type { Deployment } from '../status/merged-deployment.ts'
 import { currentVariables, stampsOf, valuesOf } from './current-variables.ts'
 import type { MeshAccess } from './hosts.ts'
@@ -24,7 +24,7 @@ export interface RollbackVariables {
 
 /** For a rollback that restores the target's variables. */
 export async function restoredVariables(
-  target: Release,
+  target: Ordered,
   deployment: Deployment,
   mesh: MeshAccess,
 ): Promise<RollbackVariables> {
@@ -47,7 +47,7 @@ export async function keptVariables(deployment: Deployment, mesh: MeshAccess): P
 }
 
 async function compare(
-  target: Release,
+  target: Ordered,
   deployment: Deployment,
   mesh: MeshAccess,
 ): Promise<Pick<RollbackVariables, 'changed' | 'isExact'>> {

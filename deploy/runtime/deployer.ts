@@ -4,11 +4,11 @@ import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '.
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { codeStoreOf } from '../../features/code/code-host.ts'
 import type { CodeStore } from '../../features/code/cache/code-store.ts'
-import { type DeploymentStatus, runsAlike, type SentRelease, type Variables } from '../records/deployment.ts'
+import { type DeploymentStatus, runsAlike, type Variables } from '../records/deployment.ts'
 import { DeploymentRecords } from '../records/deployment-records.ts'
 import { leavingError } from '../records/leaving.ts'
 import { MAX_PROBLEM_TEXT } from './explain-boot-failure.ts'
-import { HostedDeployment } from './hosted-deployment.ts'
+import { HostedDeployment, type Replacement } from './hosted-deployment.ts'
 import { KeyedQueue } from '../records/keyed-queue.ts'
 import { variablesIn } from '../policy/next-record.ts'
 import { changesOf } from '../policy/plan.ts'
@@ -21,18 +21,11 @@ import { MAX_DEPLOYMENTS } from '../records/shapes.ts'
 const MAX_FAILED_OUTPUTS = 8
 
 /** A release that is to run. */
-interface Takeover extends SentRelease {
-  readonly stopFirst: boolean
-  /** Can cancel the change until the release is ready. */
-  readonly caller: CancelScope
+interface Takeover extends Omit<Replacement, 'recorded' | 'commit'> {
   /** Writes the record. @param hasStarted false if the same release ran already */
   readonly commit: (running: RunningRelease, hasStarted: boolean) => Promise<void>
   /** Whether new instances start even if the same release runs. */
   readonly isRestart?: boolean
-  /** Runs before any instance changes. */
-  readonly beforeStart?: ((context: ReleaseContext) => Promise<void>) | undefined
-  /** Only a command's order sets it, so open runs never keep a host from reverting or catching up. */
-  readonly runCheck?: { readonly hosts: readonly string[] } | undefined
 }
 
 /** Starts and stops the deployments of one root. Commands and the root's own keeper decide which. */

@@ -21,7 +21,7 @@ import { RunCheck } from './run-check.ts'
 import { RunningRelease, whyNotShared } from './running-release.ts'
 
 /** A release that is to take over. */
-interface Replacement {
+export interface Replacement {
   readonly release: Release
   readonly variables: Variables
   /** The release that it replaces. After a reboot, that does not run. */
@@ -31,9 +31,13 @@ interface Replacement {
   readonly caller: CancelScope
   /** Makes the change last. After an earlier failure, or one of this function, the old release runs. */
   readonly commit: (next: RunningRelease) => Promise<void>
-  /** Runs when the working copy is there, and before any instance changes. Its error ends the change. */
+  /** Runs when the working copy is there. */
+  readonly onPrepared?: (() => Promise<void>) | undefined
+  /** As in a command's order. A host that reverts or catches up never refuses. */
+  readonly refusesLoss?: boolean | undefined
+  /** Runs before any instance changes. Its error ends the change. */
   readonly beforeStart?: ((context: ReleaseContext) => Promise<void>) | undefined
-  /** Set if it must fit the open runs, with the peer ids of the hosts that its rollout is for. */
+  /** Set if it must fit the open runs, with the peer ids of the hosts that its rollout is for. Only an order sets it. */
   readonly runCheck?: { readonly hosts: readonly string[] } | undefined
 }
 
@@ -89,6 +93,8 @@ export class HostedDeployment {
     const interrupts = stopsFirst && old?.state === 'running'
 
     await this.files.prepareTakeover(release, recorded)
+    await replacement.onPrepared?.()
+    if (replacement.refusesLoss === true) await this.#refuseLoss(replacement, interrupts)
     caller.throwIfCancelled()
     const context = this.#contextOf(release, variables, {
       mustStartHealthy: needsHealth(release, old),
@@ -135,6 +141,17 @@ export class HostedDeployment {
   close(): void {
     this.#sockets.closeExcept()
     this.#output.close()
+  }
+
+  /** @throws GreenroomError `DEPLOY_REFUSED` with all that the user must decide, so that one more deploy is enough */
+  async #refuseLoss({ release, recorded, stopFirst }: Replacement, interrupts: boolean): Promise<void> {
+    if (recorded === undefined) return
+    const losses = await this.files.wouldHide(recorded, release)
+    if (interrupts && !stopFirst) {
+      const why = whyNotShared(release.start?.isSimple === false ? release : recorded)
+      losses.push(`the old version must stop first, which loses requests: give --stop-first to accept that; ${why}`)
+    }
+    if (losses.length > 0) throw new GreenroomError('DEPLOY_REFUSED', losses.join('\n'))
   }
 
   /** Frees the ports too, because the next release may not be able to share them. */
@@ -195,7 +212,9 @@ export class HostedDeployment {
 
   #noteDowntime({ release, ownsPort }: RunningRelease, hasStoppedFirst: boolean): void {
     if (ownsPort || release.start?.isSimple === false)
-      this.#note(`each rollout stops ${this.#name} first, and so loses requests; ${whyNotShared(release)}`)
+      this.#note(
+        `each rollout stops ${this.#name} first, and so loses requests and needs --stop-first; ${whyNotShared(release)}`,
+      )
     else if (hasStoppedFirst) this.#note('the old version was stopped first, because it could not share its port')
   }
 

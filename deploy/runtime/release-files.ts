@@ -78,6 +78,10 @@ export class ReleaseFiles {
     return folders.length === 0 ? [] : [`${risk}: ${cure}`]
   }
 
+  async wouldHide(running: Release, next: Release): Promise<string[]> {
+    return await this.#store.copies.wouldHide(this.#copyOf(running), this.#copyOf(next))
+  }
+
   /** Retires the copy of a release that has stopped, unless a command still runs there. */
   async retire(old: Release, next: Release): Promise<string[]> {
     if (this.#users.values().some(({ id }) => id === old.id)) return []
@@ -113,7 +117,9 @@ export class ReleaseFiles {
     const { version, root = '', settings, start } = release
     // A build in the start script would remove files that the running release serves.
     const variant = start?.before === undefined ? undefined : runKey(release)
-    return { name: this.#name, version, root, persist: settings?.persist ?? [], variant }
+    // The user may have taken a path off the list since the release of a rollback.
+    const discard = release.origin === undefined ? settings?.discard : undefined
+    return { name: this.#name, version, root, persist: settings?.persist ?? [], discard, variant }
   }
 }
 

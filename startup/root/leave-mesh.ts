@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
+import { realpath, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { knownMeshes } from '../../discovery/admission/known-meshes.ts'
@@ -8,6 +8,7 @@ import { type MeshPaths, meshPaths } from '../../discovery/admission/mesh-paths.
 import { openRendezvousFolder } from '../../discovery/rendezvous/rendezvous-directory.ts'
 import { type Entry, Rendezvous } from '../../discovery/rendezvous/rendezvous.ts'
 import { rendezvousFolders } from '../../discovery/admission/stored-mesh.ts'
+import { meshDataFolder } from '../../features/code/copies/copy-spec.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import type { LockHolder } from '../../node/files/process-lock.ts'
 import { isRunning } from '../../node/system/platform.ts'
@@ -21,7 +22,7 @@ const POLL_MS = 20
 
 /**
  * Stops the resident root of a named mesh and deletes the mesh from this machine: its secret, kept identities, bans and
- * membership. Its deployments first drain, as they do after SIGTERM.
+ * membership. Its deployments first drain, as they do after SIGTERM. The files that they have written are kept.
  *
  * @returns whether this machine knew the mesh
  * @throws InvalidArgument when the mesh name is invalid
@@ -51,7 +52,7 @@ export async function leaveMesh(mesh: string): Promise<boolean> {
     refuseWhileUsed(mesh, await rendezvous.entries())
     for (const folder of folders) await rm(folder, { recursive: true, force: true, maxRetries: 3 })
     // Otherwise the state directory holds another mesh of this name.
-    if (folders.includes(paths.running)) await forgetKeptFiles(paths)
+    if (folders.includes(paths.running)) await forgetKeptFiles(mesh, paths)
     return wasKnown
   } finally {
     await rendezvous.close()
@@ -74,9 +75,11 @@ async function waitForExits(roots: readonly Entry[]): Promise<void> {
     await delay(POLL_MS)
 }
 
-async function forgetKeptFiles(paths: MeshPaths): Promise<void> {
+async function forgetKeptFiles(mesh: string, paths: MeshPaths): Promise<void> {
   const { removeOutsideCopies } = await import('../../features/code/copies/copies-folder.ts')
+  const { saveWrittenFiles } = await import('../../features/code/copies/deployment-copies.ts')
   const store = join(paths.kept, 'code')
+  if (existsSync(store)) saveWrittenFiles(await realpath(store), join(meshDataFolder(mesh), 'written'))
   // The compile cache has the source of each shipped module that has run.
   if (existsSync(store)) (await bundleLoader())?.forgetCompiledModules()
   await removeOutsideCopies(store)

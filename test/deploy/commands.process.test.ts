@@ -6,7 +6,7 @@ import { IMITATES_MACOS } from '../support/macos.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { useScaledWaits } from '../support/scaled-waits.ts'
 import { freePort, Site } from './site.ts'
-import { command, startCommand } from './support.ts'
+import { command, rows, startCommand } from './support.ts'
 
 const directory = useRuntimeDir()
 useScaledWaits()
@@ -32,7 +32,8 @@ test('a release command runs once for a release, and exec and restart use that r
   expect(first.stderr).toContain('alpha: with [TOKEN]')
   expect((await command(0, 'deploy', site.folder)).stderr).toContain('release command is skipped')
   const failed = await command(1, 'deploy', site.write('two'), '--release-command', 'echo no such column >&2; exit 3')
-  expect(failed.stderr).toMatch(/no such column[^]*give --release-command again[^]*code 3/)
+  expect(failed.stderr).toMatch(/no such column[^]*code 3/)
+  expect(failed.stderr).not.toContain('give --release-command again')
 
   const pid = await site.get('/pid')
   expect(await site.underLoad(() => command(0, 'restart', 'site'))).toEqual(['one'])
@@ -46,7 +47,7 @@ test('a release command runs once for a release, and exec and restart use that r
   expect([running.stdout, running.stderr]).toEqual([['ran', 'typed'], ['hunter2']])
 })
 
-test('a release command runs again after a rollback, with its helpers, or the deploy says that it does not', async () => {
+test('a release command runs again after a rollback, with its helpers, also without the flag', async () => {
   await using _alpha = await joinMesh({ mesh: 'studio', name: 'alpha', allowCode: true })
   const site = new Site(directory.path, await freePort())
   const deploy = async (...args: string[]) => (await command(0, 'deploy', ...args, '--trial', '0')).stderr
@@ -64,5 +65,24 @@ test('a release command runs again after a rollback, with its helpers, or the de
     stderr: expect.stringMatching(warning),
   })
   await deploy('site', '--rollback')
-  expect(await deploy(site.folder)).toContain('give --release-command again')
+  expect(await deploy(site.folder)).toContain('alpha: migrated')
+  await deploy(site.write('three'), '--no-release-command')
+  expect(await deploy(site.write('four'))).not.toContain('release command')
+})
+
+test('a deploy that is repeated without its flag does not skip the release command that has failed', async () => {
+  await using _alpha = await joinMesh({ mesh: 'studio', name: 'alpha', allowCode: true })
+  const site = new Site(directory.path, await freePort())
+  const deploy = async (code: number, ...args: string[]) => (await command(code, 'deploy', ...args)).stderr
+  await deploy(1, site.write('one'), ...site.flags, '--release-command', 'exit 3')
+  expect(await rows()).toEqual([])
+  expect(await deploy(1, site.folder, ...site.flags)).toContain('code 3')
+  await deploy(0, site.folder, ...site.flags, '--no-release-command')
+
+  await deploy(1, site.write('two'), '--release-command', 'exit 4')
+  await command(0, 'restart', 'site', '--trial', '0')
+  expect(await deploy(1, site.folder)).toContain('code 4')
+  expect(await site.get()).toBe('one')
+  await command(0, 'undeploy', 'site')
+  await deploy(0, site.folder, ...site.flags)
 })

@@ -25,7 +25,7 @@ test('a plain server loses no request to a rollout, a broken version or a rollba
     const { stderr } = await command(1, 'deploy', write('three', 'throw new Error(`no ${process.env.MOTTO}`)'))
     expect(stderr).toContain('Error: no [MOTTO]')
     expect(stderr).toContain(`${realpathSync(join(site.folder, 'server.js'))}:2`)
-    await command(0, 'deploy', site.folder, '--rollback')
+    await command(0, 'deploy', site.folder, '--rollback', '--restore-env')
   }, '/page')
 
   expect(answers).toEqual(['one break a leg', 'two places please'])

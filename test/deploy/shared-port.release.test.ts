@@ -183,11 +183,13 @@ test('a port that another program has, or that the server ignores, fails the dep
 test.each([
   ['node server.js | cat', undefined],
   ['node server.js', "require('cluster').isPrimary ? require('cluster').fork() : server.listen(process.env.PORT)"],
-])('a server in a further process is stopped first, and the deploy says so: %s', async (script, listen) => {
+])('a server in a further process needs --stop-first for its rollouts: %s', async (script, listen) => {
   await hostHere(studio)
   site.script(script)
   expect(await deploy(0, site.write('one', { listen }), ...site.flags, '--health', '/')).toContain('cannot be shared')
-  expect(await deploy(0, site.write('two', { listen }))).toContain('cannot be shared')
+  expect(await deploy(1, site.write('two', { listen }))).toMatch(/give --stop-first.*cannot be shared/)
+  expect(await site.get()).toBe('one')
+  await deploy(0, site.folder, '--stop-first')
   expect(await deploy(1, site.folder, '--instances', '2')).toContain('--instances 1')
   expect(await site.get()).toBe('two')
 })

@@ -110,7 +110,7 @@ test('a revert and a rollback work while the health check fails for all releases
   writeFileSync(outage, '')
   expect((await running.waitForExit(90_000)).code).toBe(1)
   expect(await site.get()).toBe('two')
-  expect((await deploy(0, '--rollback')).stderr).toContain('release 1 does not persist uploads')
+  await deploy(0, '--rollback')
   await deploy(1, site.write('four', { routes }))
   expect(await site.get()).toBe('one')
 })

@@ -26,7 +26,7 @@ test('a deploy that sees only a stale host spreads its code, and not the old val
   expect(ofAlpha).toEqual(['one on alpha leaked', 'one on alpha fresh', 'two on alpha fresh'])
 })
 
-test('a rollback names the variables that it changes, and can keep the current ones', async () => {
+test('a rollback names the variables that it changes, and must be told to keep or to restore them', async () => {
   await using _alpha = await new Host(studio, 'alpha', []).start()
   await command(0, 'deploy', edition(studio, 'one'), '--on', 'alpha', '--env', 'MOTTO= leaked', '--env', 'SAME=1')
   await command(0, 'deploy', edition(studio, 'two'), '--env', 'MOTTO= fresh', '--env', 'ADDED=1')
@@ -35,8 +35,12 @@ test('a rollback names the variables that it changes, and can keep the current o
   expect(stderr).toContain('--keep-env')
   expect(stdout + stderr).not.toMatch(/leaked|fresh/)
 
+  expect((await command(1, 'deploy', 'shop', '--rollback')).stderr).toMatch(/ADDED, MOTTO.*--keep-env.*--restore-env/)
+  expect(lastOn('alpha')).toBe('two on alpha fresh')
+
   for (let round = 0; round < 2; round++) await command(0, 'deploy', 'shop', '--rollback', '--keep-env')
   expect(studio.project.notes().slice(2)).toEqual(['one on alpha fresh'])
-  await command(0, 'deploy', 'shop', '--rollback', '--to', '1')
+  await command(1, 'deploy', 'shop', '--rollback', '--to', '1')
+  await command(0, 'deploy', 'shop', '--rollback', '--to', '1', '--restore-env')
   expect(lastOn('alpha')).toBe('one on alpha leaked')
 })

@@ -12,6 +12,8 @@ export interface CopySpec {
   readonly root: string
   /** Normalised paths inside the root, relative to it. */
   readonly persist: readonly string[]
+  /** The paths whose written files may be deleted, in the same form. `.` stands for all. They do not name the copy. */
+  readonly discard?: readonly string[] | undefined
   /** Tells apart releases of one version that must not share their files. */
   readonly variant?: string | undefined
 }
@@ -32,9 +34,9 @@ export function folderName(name: string): string {
   return `${name.replaceAll(/\W+/g, '_').slice(0, 24)}-${hash('sha256', name).slice(0, 12)}`
 }
 
-/** Whether a path is one of `folders`, or lies in one. */
+/** Whether a path is one of `folders`, or lies in one. `.` holds every path. */
 export function isWithin(path: string, folders: readonly string[]): boolean {
-  return folders.some((folder) => path === folder || path.startsWith(`${folder}/`))
+  return folders.some((folder) => folder === '.' || path === folder || path.startsWith(`${folder}/`))
 }
 
 /** Sorted, and without the paths that another one covers. */

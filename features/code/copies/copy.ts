@@ -19,6 +19,8 @@ export interface CopyRecord {
   readonly times: readonly number[]
   /** The files that `--assets` has added from other versions. Unlike the paths above, they are relative to the top. */
   readonly keptAssets?: readonly string[] | undefined
+  /** Whether it has got the leftovers of an earlier run. */
+  readonly isRestored?: boolean | undefined
 }
 
 export interface ShippedFile extends FileEntry {
@@ -34,6 +36,7 @@ const recordShape: v.Shape<CopyRecord> = v.object({
   adopted: v.list(anyText),
   times: v.list(v.count),
   keptAssets: v.optional(v.list(anyText)),
+  isRestored: v.optional(v.boolean),
 })
 
 /** A working copy on the disk, or the leftovers of one. Paths are relative to its top, unless they are in its record. */
@@ -120,14 +123,24 @@ export class Copy {
     flush(dirname(folder))
     this.remove()
 
-    const links = new Set([...left.trees.flatMap((tree) => linkPaths(this.place, tree)), ...left.persisted])
-    for (const path of listFiles(folder)) {
-      const isOurLink = links.has(path) && fs.lstatSync(join(folder, path)).isSymbolicLink()
-      if (isOurLink || left.untouchedTime(path) !== undefined) fs.unlinkSync(join(folder, path))
-    }
-    removeEmptyFolders(folder)
-    if (!exists(folder)) left.remove()
+    const written = new Set(left.writtenFiles())
+    left.removeFiles(listFiles(folder).filter((path) => !written.has(path)))
     return left
+  }
+
+  /** The files and links that the application has added or changed. */
+  writtenFiles(): string[] {
+    const links = new Set([...this.trees.flatMap((tree) => linkPaths(this.place, tree)), ...this.persisted])
+    const isOurLink = (path: string): boolean =>
+      links.has(path) && statOf(join(this.folder, path))?.isSymbolicLink() === true
+    return listFiles(this.folder).filter((path) => !isOurLink(path) && this.untouchedTime(path) === undefined)
+  }
+
+  /** Removes the copy too, if nothing is left of it. */
+  removeFiles(paths: readonly string[]): void {
+    for (const path of paths) fs.unlinkSync(join(this.folder, path))
+    if (exists(this.folder)) removeEmptyFolders(this.folder)
+    if (!exists(this.folder)) this.remove()
   }
 
   remove(): void {

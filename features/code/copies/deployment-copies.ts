@@ -9,7 +9,7 @@ import type { StorePlace } from '../cache/trees.ts'
 import { copiesFolder } from './copies-folder.ts'
 import { copyFolder, type CopySpec, folderName, isWithin, outermost } from './copy-spec.ts'
 import { Copy, type CopyRecord, linkPaths } from './copy.ts'
-import { databaseOf, exists, listFiles, remove } from './files.ts'
+import { databaseOf, exists, remove } from './files.ts'
 import { copyAddedFiles, fillCopy, refillCopy, restoreLeftovers } from './fill-copy.ts'
 import { foldersOfVanishingAssets, keepAssets } from './kept-assets.ts'
 import * as notes from './notes.ts'
@@ -77,7 +77,7 @@ export class DeploymentCopies {
     this.#data.fill(copy, running, this.#list('.left'))
     const left = this.#open(spec, '.left')
     const restored = restoreLeftovers(left, aside)
-    const record = { ...copy.record, times, adopted: left.record.adopted }
+    const record = { ...copy.record, times, adopted: left.record.adopted, isRestored: restored.length > 0 }
     return { record, unflushed: [...unflushed, ...restored].filter((path) => fs.existsSync(path)) }
   }
 
@@ -102,6 +102,25 @@ export class DeploymentCopies {
     return foldersOfVanishingAssets(this.#open(old), this.#open(next))
   }
 
+  /** Sentences about the written files that are neither persisted nor discarded. The next copy must be there. */
+  wouldHide(runningSpec: CopySpec, nextSpec: CopySpec): string[] {
+    const [running, next] = [this.#find(runningSpec), this.#open(nextSpec)]
+    if (running === undefined || running.folder === next.folder) return []
+    // The next copy has not run yet. Its tools will make their folders, and the first part of its script may be a build.
+    const willHave = (folder: string): boolean =>
+      nextSpec.variant !== undefined || TOOL_FOLDER.test(`${folder}/`) || exists(next.inRoot(folder))
+    const missedIn = (copy: Copy): string[] => missed(this.#unique(copy, next), willHave)
+    const isUndecided = (path: string): boolean => !isWithin(path, [...nextSpec.persist, ...(nextSpec.discard ?? [])])
+    const { persist, adopted } = running.record
+    const unlinked = missedIn(running).filter((path) => !isWithin(path, [...persist, ...adopted]))
+    const stuck = unlinked.filter((path) => isWithin(path, nextSpec.persist))
+    return [
+      ...notes.wouldHide(running, [...unlinked, ...adopted].filter(isUndecided)),
+      ...notes.cannotAdopt(running, stuck, this.#data.folder),
+      ...this.#list('.left').flatMap((left) => notes.wouldHide(left, missedIn(left).filter(isUndecided))),
+    ]
+  }
+
   leftBehind(oldSpec: CopySpec, nextSpec: CopySpec): string[] {
     const [old, next] = [this.#find(oldSpec), this.#open(nextSpec)]
     if (old === undefined || old.folder === next.folder) return []
@@ -111,9 +130,10 @@ export class DeploymentCopies {
       const paths = this.#written(earlier).filter((path) => isWithin(path, added))
       return notes.notAdopted(earlier, paths, data)
     })
-    const { left, missed, cleared } = this.#retire(old, '.left', next)
-    const { inside = [], outside = [] } = Object.groupBy(missed, (path) =>
-      isWithin(databaseOf(path), nextSpec.persist) ? 'inside' : 'outside',
+    const left = this.#retire(old, '.left')
+    const { kept, cleared } = this.#clear(left, nextSpec)
+    const { inside = [], outside = [] } = Object.groupBy(kept, (path) =>
+      isWithin(path, nextSpec.persist) ? 'inside' : 'outside',
     )
     return [
       ...notes.notPersisted(left, outside),
@@ -125,43 +145,56 @@ export class DeploymentCopies {
     ]
   }
 
-  keepOnly(kept: readonly CopySpec[]): string[] {
-    const folders = kept.map((spec) => copyFolder(this.#place.folder, spec))
-    const isKept = (copy: Copy): boolean => folders.includes(copy.folder.replace(/\.left$/, ''))
+  /** @param specs the current release's first */
+  keepOnly(specs: readonly CopySpec[]): string[] {
+    const folders = specs.map((spec) => copyFolder(this.#place.folder, spec))
+    const isKept = (copy: Copy): boolean => folders.includes(copy.folder)
     const current = this.#list('').find(isKept)
     const sentences: string[] = []
+    if (specs[0]?.discard !== undefined)
+      for (const left of [...this.#list('.left'), ...this.#list('.failed')]) this.#clear(left, specs[0])
     for (const copy of this.#list('').filter((one) => !isKept(one))) {
-      const hasFailed = current !== undefined && copy.time > current.time
-      const { left, missed, cleared } = this.#retire(copy, hasFailed ? `-${copy.time}.failed` : '.left', current)
-      sentences.push(...notes.remaining(left, missed), ...notes.cleared(left, cleared))
+      const hasFailed = current !== undefined && copy.time > current.time && copy.record.isRestored !== true
+      const left = this.#retire(copy, hasFailed ? `-${copy.time}.failed` : '.left')
+      const { kept, cleared } = this.#clear(left, specs[0])
+      sentences.push(...notes.remaining(left, kept), ...notes.cleared(left, cleared))
     }
-    const surplus = [this.#list('.left'), this.#list('.failed')].flatMap((all) => all.slice(notes.MAX_LEFTOVERS))
-    for (const left of surplus.filter((one) => !isKept(one))) {
-      sentences.push(...notes.deleted(left, this.#written(left)))
-      left.remove()
-    }
-    if (kept.length === 0 && exists(this.#data.folder)) sentences.push(notes.dataStays(this.#data.folder))
+    if (specs.length === 0 && exists(this.#data.folder)) sentences.push(notes.dataStays(this.#data.folder))
     return sentences
   }
 
-  /** Reduces a stopped copy to its written files. They stay together if the user may miss one, and are else cleared. */
-  #retire(copy: Copy, ending: string, next: Copy | undefined): { left: Copy; missed: string[]; cleared: string[] } {
+  /** Reduces a stopped copy to its written files. */
+  #retire(copy: Copy, ending: string): Copy {
     this.#data.link(copy)
-    const left = copy.retireTo(copy.folder + ending)
-    const unique = this.#written(left).filter(
-      (path) => next === undefined || !haveSameContent(left.inRoot(path), next.inRoot(path)),
-    )
-    const missed = [...new Set(unique.filter((path) => !isRemade(path, next)).map(databaseOf))]
-    // A rollback needs the links to adopted data.
-    if (missed.length > 0 || left.record.adopted.length > 0) return { left, missed, cleared: [] }
-    left.remove()
-    return { left, missed, cleared: unique }
+    return copy.retireTo(copy.folder + ending)
   }
 
-  /** The application's files among leftovers, relative to the project's root. */
-  #written(left: Copy): string[] {
-    const paths = listFiles(left.folder).map((path) => left.toRoot(path))
-    return paths.filter((path) => !isOwnCache(path) && !this.#data.isLink(left.inRoot(path)))
+  /** Deletes the discarded files among leftovers. The others stay together if the user may miss one. */
+  #clear(left: Copy, nextSpec: CopySpec | undefined): { kept: string[]; cleared: string[] } {
+    const { discard = [], persist = [] } = nextSpec ?? {}
+    const isDiscarded = (path: string): boolean => isWithin(path, discard) && !isWithin(path, persist)
+    const discarded = this.#written(left).filter((path) => isDiscarded(databaseOf(path)))
+    left.removeFiles(discarded.map((path) => left.fromRoot(path)))
+    const next = this.#find(nextSpec)
+    const unique = this.#unique(left, next)
+    const kept = missed(unique, (folder) => next !== undefined && exists(next.inRoot(folder)))
+    // A rollback needs the links to adopted data.
+    if (kept.length > 0 || left.record.adopted.length > 0) return { kept, cleared: [] }
+    left.remove()
+    return { kept, cleared: unique }
+  }
+
+  /** The application's files in a copy, relative to the project's root. */
+  #written(copy: Copy): string[] {
+    const paths = copy.writtenFiles().map((path) => copy.toRoot(path))
+    return paths.filter((path) => !isOwnCache(path) && !this.#data.isLink(copy.inRoot(path)))
+  }
+
+  /** The written files that are not the same in the next copy. */
+  #unique(copy: Copy, next: Copy | undefined): string[] {
+    return this.#written(copy).filter(
+      (path) => next === undefined || !haveSameContent(copy.inRoot(path), next.inRoot(path)),
+    )
   }
 
   #newRecord({ version, root, persist }: CopySpec): CopyRecord {
@@ -191,6 +224,19 @@ export class DeploymentCopies {
   }
 }
 
+/** Copies the written files of all deployments into `folder`, because their store is about to be removed. */
+export function saveWrittenFiles(store: string, folder: string): void {
+  const top = copiesFolder(store)
+  for (const name of exists(top) ? fs.readdirSync(top) : []) {
+    const copy = new Copy({ folder: store, directory: process.cwd() }, join(top, name))
+    const isWanted = (path: string): boolean => !isRemade(path, () => true) && statOf(join(copy.folder, path))!.isFile()
+    for (const path of extname(name) === '.json' ? [] : copy.writtenFiles().filter(isWanted)) {
+      fs.mkdirSync(dirname(join(folder, name, path)), { recursive: true, mode: 0o700 })
+      fs.copyFileSync(join(copy.folder, path), join(folder, name, path), fs.constants.COPYFILE_FICLONE)
+    }
+  }
+}
+
 /** @throws GreenroomError `DEPLOY_FAILED` if a link to the data cannot take the place of a persisted path */
 function checkPersisted(copy: Copy): void {
   for (const path of copy.persisted) {
@@ -216,11 +262,15 @@ function whyNotPersistable(copy: Copy, path: string): string | undefined {
   return link === undefined ? undefined : `'${copy.toRoot(link)}' is a link: give --persist the real path`
 }
 
-/** Whether a path from the project's root is a cache, or build output whose folder the next copy has too. */
-function isRemade(path: string, next: Copy | undefined): boolean {
+/** Leaves out caches, and build output whose folder the next copy has too. A database stands for its side files. */
+function missed(paths: readonly string[], nextHas: (folder: string) => boolean): string[] {
+  return [...new Set(paths.filter((path) => !isRemade(path, nextHas)).map(databaseOf))]
+}
+
+function isRemade(path: string, nextHas: (folder: string) => boolean): boolean {
   if (CACHE_FILE.test(path)) return true
   const folder = TOOL_FOLDER.exec(path)?.[0] ?? (COMPILED_FILE.test(path) ? dirname(path) : undefined)
-  return folder !== undefined && next !== undefined && exists(next.inRoot(folder))
+  return folder !== undefined && nextHas(folder)
 }
 
 function haveSameContent(one: string, other: string): boolean {

@@ -1,6 +1,7 @@
 // Blocking file operations, for the store's thread.
 import fs from 'node:fs'
 import { dirname, join } from 'node:path'
+import { codeOf } from '../../../node/files/private-files.ts'
 import { statOf } from '../cache/stored-files.ts'
 
 /** The files and links at or below `path`, relative to `top`. It follows no link. */
@@ -10,11 +11,20 @@ export function listFiles(top: string, path = ''): string[] {
     if (entry === undefined) return
     if (entry.isFile() || entry.isSymbolicLink()) found.push(at)
     if (!entry.isDirectory()) return
-    for (const child of fs.readdirSync(join(top, at), { withFileTypes: true }))
-      visit(at === '' ? child.name : `${at}/${child.name}`, child)
+    for (const child of entriesOf(join(top, at))) visit(at === '' ? child.name : `${at}/${child.name}`, child)
   }
   visit(path, statOf(join(top, path)))
   return found
+}
+
+function entriesOf(folder: string): fs.Dirent[] {
+  try {
+    return fs.readdirSync(folder, { withFileTypes: true })
+  } catch (error) {
+    // A running application has just removed it.
+    if (codeOf(error) === 'ENOENT') return []
+    throw error
+  }
 }
 
 export function exists(path: string): boolean {

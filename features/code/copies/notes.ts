@@ -3,33 +3,32 @@ import { shortVersion } from '../format/manifest.ts'
 import { isWithin } from './copy-spec.ts'
 import type { Copy } from './copy.ts'
 
-/**
- * A host keeps the written files of this many stopped versions of a deployment, and of as many failed ones. It deletes
- * the oldest, with a note.
- * @limit Internal
- */
-export const MAX_LEFTOVERS = 3
 /** The files that a note names. It counts the rest. @limit Internal */
 const MAX_NAMED_FILES = 5
 
-const HOW_LONG = `until ${MAX_LEFTOVERS} later versions have left files behind`
+const CURE = 'deploy with --persist PATH to keep such a file or its folder in use, or with --discard PATH to delete it'
+
+export function wouldHide(copy: Copy, paths: readonly string[]): string[] {
+  return note(paths, (files) => `${versionOf(copy)} wrote files that the new version would not see: ${files}; ${CURE}`)
+}
+
+export function cannotAdopt(copy: Copy, paths: readonly string[], data: string): string[] {
+  const why = `${data} has files of the same names or is on another disk: move or delete one of the two`
+  return note(paths, (files) => `${files} in ${copy.inRoot('')} cannot be persisted, because ${why}`)
+}
 
 export function remaining(left: Copy, paths: readonly string[]): string[] {
-  return note(paths, (files) => `${versionOf(left)} wrote files that stay in ${left.inRoot('')} ${HOW_LONG}: ${files}`)
+  const where = `${left.inRoot('')} until you discard them`
+  return note(paths, (files) => `${versionOf(left)} wrote files that stay in ${where}: ${files}`)
 }
 
 export function notPersisted(left: Copy, paths: readonly string[]): string[] {
-  const cure = 'The new version does not see them. To keep such a file or its folder, deploy with --persist PATH'
-  return remaining(left, paths).map((sentence) => `${sentence}. ${cure}`)
+  return remaining(left, paths).map((sentence) => `${sentence}; ${CURE}`)
 }
 
 export function notAdopted(left: Copy, paths: readonly string[], data: string): string[] {
   const why = `They were not moved to ${data}, which has files of the same names or is on another disk`
   return remaining(left, paths).map((sentence) => `${sentence}. ${why}: copy over what you need`)
-}
-
-export function deleted(left: Copy, paths: readonly string[]): string[] {
-  return note(paths, (files) => `deleted the files that ${versionOf(left)} had left behind: ${files}`)
 }
 
 export function cleared(left: Copy, paths: readonly string[]): string[] {

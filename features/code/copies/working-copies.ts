@@ -56,6 +56,12 @@ export class WorkingCopies {
     return folders.map(visible)
   }
 
+  /** Sentences about the written files that a rollout would hide, although the user has not asked for that. */
+  async wouldHide(running: CopySpec, next: CopySpec): Promise<string[]> {
+    const sentences = await this.#run(running.name, 'wouldHide', running, next)
+    return sentences.map(visible)
+  }
+
   /** Retires the copy of a release that has stopped. Returns sentences about the files that it wrote. */
   async leftBehind(old: CopySpec, next: CopySpec): Promise<string[]> {
     const sentences = await this.#run(old.name, 'leftBehind', old, next)

@@ -79,6 +79,9 @@ test.each([
   ['--rollback --keep 2 --port 1', 'leave out --port, --keep'],
   ['--keep 0', "give 'all', or a number"],
   ['--trial soon', 'a number and a unit'],
+  ['--restore-env', 'are for --rollback'],
+  ['--rollback --keep-env --restore-env', 'not both'],
+  ['--rollback --discard logs', 'leave out --discard'],
   ['--to 3', 'give --rollback too'],
 ])('%s is refused before a mesh is needed', async (flags, message) => {
   const { stderr } = await command(2, 'deploy', new Site(directory.path, 1).write('one'), ...flags.split(' '))
@@ -101,6 +104,18 @@ test('--dry-run names what is sent, what stays behind and what runs, without a m
   expect(stdout).toMatch(/server\.js[^]*settings\.txt.*secret/)
   expect(stderr).toMatch(/would run: node server\.js\n.*TOKEN/)
   expect(stdout + stderr).not.toContain('hunter2')
+})
+
+test.each([
+  [{ persist: ['./uploads/'] }, { persist: ['data', 'uploads'], discard: ['logs'] }],
+  [{ persist: ['logs'] }, { persist: ['data', 'logs'], discard: undefined }],
+  [{ discard: ['data', '../tmp'] }, { persist: undefined, discard: ['../tmp', 'data', 'logs'] }],
+  [{ discard: ['./'] }, { persist: ['data'], discard: ['.', 'logs'] }],
+  [{ persist: false, discard: false } as const, { persist: undefined, discard: undefined }],
+])('%j changes only the folders that it names', (flags, expected) => {
+  const source = findSource(new Site(directory.path, 1).write('one'))!
+  const { settings } = chooseSettings(flags, source, undefined, { persist: ['data'], discard: ['logs'] })
+  expect(settings).toMatchObject(expected)
 })
 
 const domainsOf = (...domain: string[]): unknown =>

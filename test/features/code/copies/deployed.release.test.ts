@@ -19,19 +19,19 @@ test('a deployment that rewrote its module passes the stored one on to a pool on
 
 test('a user who follows the advice keeps the uploads, also after an undeploy and leave', async () => {
   await using alpha = await new Host(studio, 'alpha', []).start()
-  const deploy = async (edition: string, ...flags: string[]): Promise<string> => {
+  const deploy = async (code: number, edition: string, ...flags: string[]): Promise<string> => {
     const script = fixtureScript(new URL('fixtures/uploader.ts', import.meta.url)).replaceAll('EDITION', edition)
     writeFileSync(join(studio.project.folder, 'server.js'), script)
-    const { stdout, stderr } = await command(0, 'deploy', studio.project.folder, '--name', 'shop', ...flags)
+    const { stdout, stderr } = await command(code, 'deploy', studio.project.folder, '--name', 'shop', ...flags)
     return stdout + stderr
   }
-  await deploy('1', '--on', 'alpha', '--command', 'node server.js')
-  expect(await deploy('2')).toMatch(/uploads\/1.*--persist/)
-  expect(await deploy('3', '--persist', './uploads/')).not.toContain('wrote files')
+  await deploy(0, '1', '--on', 'alpha', '--command', 'node server.js')
+  expect(await deploy(1, '2')).toMatch(/uploads\/1.*--persist/)
+  expect(await deploy(0, '3', '--persist', './uploads/')).not.toContain('wrote files')
 
   const data = join(alpha.machine.state, 'data', 'studio')
   expect(JSON.stringify(await command(0, 'undeploy', 'shop'))).toContain(data)
   expect(JSON.stringify(await alpha.machine.run('leave'))).toContain(data)
   const uploads = globSync(join(data, '*/uploads/*')).map((file) => readFileSync(file, 'utf8'))
-  expect(uploads.toSorted()).toEqual(['1', '2', '3'])
+  expect(uploads.toSorted()).toEqual(['1', '3'])
 })

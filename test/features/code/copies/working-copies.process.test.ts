@@ -154,20 +154,82 @@ describe('a working copy', () => {
 })
 
 describe('written files', () => {
-  test('are named with their place and the cure, and again when they are deleted', async () => {
+  test('are named with their place, and stay through any number of versions until they are discarded', async () => {
     let old = await start()
     const said: string[] = []
-    for (let round = 0; round < 4; round++) {
+    for (let round = 0; round < 6; round++) {
       const next = await send()
       for (let file = 0; file < 8; file++) write(old, `a/\u001B${file}`)
-      write(old, 'orders.db')
+      for (const path of ['orders.db', 'log.db', 'log.db-wal']) write(old, path)
       said.push(await rollOut(old, next, () => write(next, 'orders.db', '')))
-      expect(fs.existsSync(join(folderIn(said[0]!), 'orders.db'))).toBe(round < 3)
       old = next
     }
-    expect(said[0]).toMatch(/: orders\.db, .* and 4 more.*--persist/)
+    expect(said[0]).toMatch(/orders\.db, .* and 5 more.*--persist/)
     expect(said[0]).not.toContain('\u001B')
-    expect(said[3]).toMatch(/deleted .*orders\.db/)
+    expect(said.map((one) => fs.readdirSync(folderIn(one)).length)).toEqual([4, 4, 4, 4, 4, 4])
+
+    await host.store.copies.keepOnly(name, [{ ...old, discard: ['a', 'log.db', 'orders'] }])
+    expect(fs.readdirSync(folderIn(said[0]!))).toEqual(['orders.db'])
+    await host.store.copies.keepOnly(name, [{ ...old, discard: ['.'] }])
+    expect(said.filter((one) => fs.existsSync(folderIn(one)))).toEqual([])
+  })
+
+  /** What a deploy would refuse for. */
+  async function hidden(old: CopySpec, next: CopySpec): Promise<string> {
+    await host.store.copies.prepare(next, old)
+    return (await host.store.copies.wouldHide(old, next)).join('\n')
+  }
+
+  test.each([
+    ['a new file', 'web/data/a', ': data/a;'],
+    ['a shipped file that was changed', 'web/db.json', ': db.json;'],
+    ['a file above the project', 'data/a', ': ../data/a;'],
+    ['data among build output', 'web/dist/orders.db', ': dist/orders.db;'],
+    ['code that nothing builds again', 'web/generated/theme.css', ': generated/theme.css;'],
+  ])('would be hidden, unless they are discarded: %s', async (_what, path, named) => {
+    const shipped = { 'web/db.json': '[]' }
+    const [old, next] = [await start(shipped, [], 'web'), await send(shipped, [], 'web')]
+    expect(await hidden(old, next)).toBe('')
+    write(old, `../${path}`)
+    expect(await hidden(old, next)).toContain(named)
+    expect(await hidden(old, old)).toBe('')
+    for (const discard of [['.'], [named.slice(2, -1)]]) expect(await hidden(old, { ...next, discard })).toBe('')
+  })
+
+  test('are not missed if they are caches, or the output of a build that has yet to run', async () => {
+    const old = await start()
+    for (const path of ['.next/cache/a', '.next/server/app/a.html', '.cache/a', 'node_modules/.vite/a', 'dist/main.js'])
+      write(old, path)
+    expect(await hidden(old, { ...(await send()), variant: 'with a first part' })).toBe('')
+  })
+
+  test('of an earlier version still need a decision, and so do those that a failed deploy has adopted', async () => {
+    const [first, second, third] = [await start(), await send(), await send()]
+    write(first, 'uploads/1')
+    await rollOut(first, second)
+    expect(await hidden(second, third)).toContain(': uploads/1;')
+    expect(await hidden(second, { ...third, persist: ['uploads'] })).toBe('')
+    expect(read(second, 'uploads/1')).toBe('written')
+    expect(await hidden(second, third)).toContain(': uploads;')
+  })
+
+  test('can still be persisted after a refused return to their version', async () => {
+    const [first, second, third] = [await start(), await send(), await send({}, ['uploads'])]
+    write(first, 'uploads/1')
+    await rollOut(first, second)
+    write(second, 'uploads/2')
+    expect(await hidden(second, first)).toContain('uploads/2')
+    await host.store.copies.keepOnly(name, [second])
+    await rollOut(second, third)
+    expect(fs.readdirSync(at(third, 'uploads'))).toEqual(['1', '2'])
+  })
+
+  test('would be hidden by older persisted data of the same name', async () => {
+    const [first, second] = [await start({}, ['db']), await send()]
+    write(first, 'db/a', 'older')
+    await rollOut(first, second)
+    write(second, 'db/a')
+    expect(await hidden(second, await send({}, ['db']))).toMatch(/^db\/a in .* cannot be persisted/)
   })
 
   test('cause no warning if they are caches or build output, unlike data among them', async () => {
@@ -181,7 +243,7 @@ describe('written files', () => {
       /^cleared .*: dist\/, \.next\/$|^cleared .*: \.next\/, dist\/$/,
     )
     write(second, 'dist/orders.db')
-    expect(await rollOut(second, third, () => build(third))).toContain(': dist/orders.db. ')
+    expect(await rollOut(second, third, () => build(third))).toContain(': dist/orders.db; ')
   })
 
   test("are not mentioned if they are greenroom's own cache", async () => {
