@@ -13,7 +13,7 @@ import { ownPlatform } from '../../features/code/format/platform.ts'
 import { type Settings, type Variables } from '../../deploy/records/deployment.ts'
 import { type Deployment, deploymentOf } from '../../deploy/status/merged-deployment.ts'
 import { findHost } from '../../deploy/policy/placement.ts'
-import { assignmentsOf } from '../../deploy/policy/plan.ts'
+import { assignmentsOf, isGood } from '../../deploy/policy/plan.ts'
 import { readDeploymentName, whyNotVariables } from '../../deploy/records/shapes.ts'
 import { chooseRollout } from '../../deploy/rollout/choose-rollout.ts'
 import { DeployedCode } from '../../deploy/rollout/deployed-code.ts'
@@ -179,8 +179,15 @@ async function chooseVariables(
 ): Promise<StampedVariables & { readonly listed: Settings['variables'] }> {
   const listed = deployment.latest?.settings?.variables
   const before = await currentVariables(deployment, meshView)
-  const values = given.replacesAll ? given.values : mergeVariables([...before.values, ...given.values])
-  const stamps = restamp(before.stamps, given.replacesAll ? 'all' : given.values.map(([name]) => name), stamp)
+  const isFirst = deployment.latest === undefined && !deployment.plan.rollouts.some(isGood)
+  // A file of secrets rarely has NODE_ENV, and must not take a deployment out of production.
+  const wouldLose =
+    given.replacesAll && given.values.length > 0 && new Map(before.values).get('NODE_ENV') === 'production'
+  const addsMode = (isFirst || wouldLose) && !new Map(given.values).has('NODE_ENV')
+  if (addsMode) warn(`${deployment.name} gets NODE_ENV=production: --env NODE_ENV=… gives it another value`)
+  const set: Variables = addsMode ? [['NODE_ENV', 'production'], ...given.values] : given.values
+  const values = mergeVariables(given.replacesAll ? set : [...before.values, ...set])
+  const stamps = restamp(before.stamps, given.replacesAll ? 'all' : set.map(([name]) => name), stamp)
   const names = values.map(([name]) => name)
   const dropped = listed?.names.filter((name) => !names.includes(name)) ?? []
   if (dropped.length > 0) warn(`${deployment.name} no longer gets ${dropped.join(', ')}`)

@@ -39,7 +39,8 @@ export function planStart(folder: string, command: string | undefined): StartPla
   const root = resolve(folder)
   const script = chooseScript(root, command)
   const context: Context = { folder: root, scope: root, isLast: true, callers: [], notes: new Set() }
-  const steps = command === undefined ? expandWithHooks('start', script, context) : expandScript(script, context)
+  const expanded = command === undefined ? expandWithHooks('start', script, context) : expandScript(script, context)
+  const steps = withDevPackages(expanded)
   const server = steps.at(-1)
   if (server === undefined || server.kind === 'setup')
     throw new InvalidArgument(`'${script}' starts no program: end it with a command such as 'node server.js'`)
@@ -78,7 +79,17 @@ export function planCommand(folder: string, command: string): Pick<StartPlan, 'r
   if (steps.length === 0)
     throw new InvalidArgument(`'${command}' runs nothing: give a command such as 'node migrate.js'`)
   checkSyntax(command, steps)
-  return { run: joinSteps(steps), commands: wordsOf(steps), notes: [...context.notes] }
+  return { run: joinSteps(withDevPackages(steps)), commands: wordsOf(steps), notes: [...context.notes] }
+}
+
+/** With NODE_ENV=production, an install would leave out the packages that a build needs, unless it is told otherwise. */
+function withDevPackages(steps: readonly Step[]): readonly Step[] {
+  const call = wordsOf(steps).find(
+    (words) => /^(npm|pnpm|yarn)$/.test(words[0] ?? '') && !words.some((word) => /^--(omit|only|prod)/.test(word)),
+  )
+  if (call === undefined) return steps
+  const variable = call[0] === 'npm' ? 'npm_config_include=dev' : 'npm_config_production=false'
+  return [{ kind: 'setup', source: `export ${variable}`, commands: [] }, ...steps]
 }
 
 function wordsOf(steps: readonly Step[]): string[][] {

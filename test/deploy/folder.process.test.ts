@@ -30,7 +30,7 @@ test('a plain server loses no request to a rollout, a broken version or a rollba
 
   expect(answers).toEqual(['one break a leg', 'two places please'])
   expect(await site.get('/page')).toBe('one break a leg')
-  expect(await rows()).toMatchObject([{ name: 'site', state: 'running', ready: 2, variables: ['MOTTO'] }])
+  expect(await rows()).toMatchObject([{ name: 'site', state: 'running', ready: 2, variables: ['MOTTO', 'NODE_ENV'] }])
   expect((await command(0, 'logs', 'site', '--where', 'root=alpha')).stdout).toContain('Error: no [MOTTO]')
   await command(4, 'logs', 'site', '--where', 'root=beta')
   await command(0, 'undeploy', 'site')

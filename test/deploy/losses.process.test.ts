@@ -140,3 +140,21 @@ test('a script that cannot share its port needs --stop-first once, and no rollba
   await deploy(0, 'site', '--rollback', '--to', '1', '--no-stop-first')
   expect(await site.get()).toBe('one')
 })
+
+const modeOf = async (): Promise<unknown> => (JSON.parse(await site.get('/env')) as NodeJS.ProcessEnv)['NODE_ENV']
+
+test('only a first deploy adds NODE_ENV, and a file of variables does not remove it', async () => {
+  await using _alpha = await up()
+  expect(await deploy(0, site.write('one'), ...site.flags)).toContain('NODE_ENV=production')
+  expect(await modeOf()).toBe('production')
+  await deploy(0, site.folder, '--env-file', site.put('prod.env', 'A=1'))
+  expect(await modeOf()).toBe('production')
+
+  await deploy(0, site.folder, '--no-env')
+  expect(await deploy(0, site.write('two'), '--env-file', site.put('prod.env', 'A=2'))).not.toContain('NODE_ENV')
+  expect(await modeOf()).toBe(process.env['NODE_ENV'])
+
+  await command(0, 'undeploy', 'site')
+  expect(await deploy(0, site.folder, ...site.flags, '--env', 'NODE_ENV=staging')).not.toContain('production')
+  expect(await modeOf()).toBe('staging')
+})

@@ -1,4 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { mkdtemp, rm, utimes } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -131,6 +132,16 @@ describe('planStart', () => {
     const sh = (script: string): string => execFileSync('sh', ['-c', script], { cwd, encoding: 'utf8' })
     const { before = ':', setup = ':', run, isSimple } = planStart(cwd, command)
     expect(sh(before) + sh(`${setup} && ${isSimple ? 'exec' : ''} ${run}`)).toBe(sh(command))
+  })
+
+  test.each([
+    ['npm install --offline --no-audit', true],
+    ['npm install --offline --no-audit --omit=dev', false],
+  ])('lets %j install development packages in production: %s', async (install, isInstalled) => {
+    const cwd = await project({ 'tool/package.json': '{ "name": "tool" }' }, { devDependencies: { tool: 'file:tool' } })
+    const env = { PATH: process.env['PATH'], HOME: cwd, NODE_ENV: 'production' }
+    execFileSync('sh', ['-c', planStart(cwd, `${install} && node app.js`).before!], { cwd, env })
+    expect(existsSync(join(cwd, 'node_modules/tool'))).toBe(isInstalled)
   })
 
   test.each<[object, Record<string, string>, Partial<StartPlan>]>([
