@@ -29,7 +29,7 @@ function build(edition: number, serves = "fs.existsSync('public' + url)"): strin
   const listen = `require('http').createServer(({ url }, response) => {
     response.setHeader('access-control-allow-origin', '*')
     if (url.includes('private')) response.writeHead(403).end('forbidden')
-    else if (${serves}) response.end(fs.readFileSync('public' + url))
+    else if (url !== '/' && ${serves}) response.end(fs.readFileSync('public' + url))
     else response.setHeader('content-type', 'text/html').writeHead(404).write('not ', () => response.end('found'))
   }).listen(process.env.PORT)`
   return site.write(String(edition), { listen })

@@ -40,7 +40,8 @@ test('a plain server loses no request to a rollout, a broken version or a rollba
 test('a drain names the first few requests that it cuts off, without their queries', async () => {
   await using _alpha = await joinMesh({ mesh: 'studio', name: 'alpha', allowCode: true })
   const site = new Site(directory.path, await freePort())
-  const listen = "require('http').createServer((_, response) => response.flushHeaders()).listen(process.env.PORT)"
+  const hang = "({ url }, response) => (url === '/' ? response.end() : response.flushHeaders())"
+  const listen = `require('http').createServer(${hang}).listen(process.env.PORT)`
   await command(0, 'deploy', site.write('one', { listen }), ...site.flags, '--drain', '100ms')
   for (const path of ['/bids?token=1', '/bids?token=2', `/${'x'.repeat(200)}`, '/lots', '/more'])
     (await site.open(path)).resume()

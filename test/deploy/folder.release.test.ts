@@ -27,7 +27,7 @@ test('a folder runs as under npm start, and the first part of its script once fo
   await hostHere(studio)
   site.script('echo migrated >> runs.txt && ACT="act $PORT" node server.js')
   const routes = "runs: () => fs.readFileSync('runs.txt'), channel: () => typeof process.send"
-  await deploy(0, site.write('one', { routes }), ...site.flags, '--instances', '3')
+  await deploy(0, site.write('one', { routes }), ...site.flags, '--instances', '3', '--discard', 'runs.txt')
   expect(await site.get('/runs')).toBe('migrated\n')
   expect(await site.get('/channel')).toBe('undefined')
   expect(await variables()).toMatchObject({ ACT: `act ${site.port}`, npm_package_version: '1.2.3' })
@@ -48,7 +48,9 @@ test('a build in the start script leaves the files of the running release alone'
   await hostHere(studio)
   site.script('rm -rf dist && sleep 1 && mkdir dist && touch dist/page && node server.js')
   await deploy(0, site.write('one', { routes: "page: () => fs.existsSync('dist/page')" }), ...site.flags)
-  expect(await site.underLoad(() => deploy(0, site.folder, '--env', 'A=1'), '/page')).toEqual(['true'])
+  expect(await site.underLoad(() => deploy(0, site.folder, '--env', 'A=1', '--discard', 'dist'), '/page')).toEqual([
+    'true',
+  ])
 })
 
 test.each([
@@ -89,7 +91,7 @@ test('variables stay, are merged or replaced, return with a rollback, and reach 
   await deploy(0, site.folder, '--on', 'alpha', '--env', 'A=1')
   await deploy(0, site.folder, '--env', 'B=2')
   expect(await deploy(0, site.folder, '--env-file', site.put('../b.env', 'B=3'))).toContain('no longer gets A')
-  await deploy(0, 'site', '--rollback')
+  await deploy(0, 'site', '--rollback', '--restore-env')
   await using _beta = await up('beta')
   await deploy(0, site.folder, '--on', 'alpha', 'beta')
   expect(await printed()).toEqual(['has 1 undefined', 'has 1 2', 'has undefined 3', 'has 1 2', 'has 1 2'])

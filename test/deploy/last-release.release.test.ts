@@ -77,6 +77,27 @@ test('records without a plan are rolled back on hosts of both releases, and the 
   expect(await priceOn('alpha')).toBe('one')
 })
 
+test('the last release deploys over written files here, which stay, and its host takes the new flags', async () => {
+  await using alpha = await new Host(studio, 'alpha', []).start()
+  const write = (edition: string): string =>
+    site.write(edition, {
+      top: `fs.mkdirSync('data', { recursive: true }); fs.writeFileSync('data/${edition}', '')`,
+      routes: "saved: () => fs.readdirSync('data')",
+    })
+  await command(0, 'deploy', write('one'), ...site.flags)
+  await alpha.machine.with(last).run('deploy', write('two'), '--trial', '0')
+  await command(0, 'deploy', write('three'), '--persist', 'data')
+  expect(await site.get('/saved')).toBe('one,three,two')
+  await command(0, 'undeploy', 'site')
+
+  await using _beta = await new Host(studio, 'beta', [], last).start()
+  await command(0, 'deploy', write('one'), '--on', 'beta', '--port', String(site.port), '--discard', 'data')
+  await command(0, 'deploy', write('two'))
+  expect(JSON.parse(await site.get('/env'))).toMatchObject({ NODE_ENV: 'production' })
+  const { stderr } = await command(1, 'deploy', write('three'), '--release-command', 'exit 3')
+  expect(stderr).toContain('give --release-command again')
+})
+
 test('a folder with a greenroom below the floor is refused, by this command and by this host', async () => {
   await using alpha = await new Host(studio, 'alpha', []).start()
   await command(0, 'deploy', writeWithGreenroom('0.8.0'), ...site.flags)

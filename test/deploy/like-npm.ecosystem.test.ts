@@ -95,7 +95,7 @@ test.each(SCRIPTS)('%j runs as under npm', async (scripts) => {
   const inherited = Object.entries(process.env).filter(([name]) => !/^npm_(package|lifecycle|config_local)_/.test(name))
   // The pipe stands for a service manager's or a container's.
   await execute('sh', ['-c', 'npm start < /dev/null 2>&1 | cat'], site.folder, {
-    env: { ...Object.fromEntries(inherited), REPORT: report },
+    env: { ...Object.fromEntries(inherited), NODE_ENV: 'production', REPORT: report },
   })
   expect(deployed).toEqual(takeReport())
 })
@@ -104,7 +104,7 @@ test('a variable with a dot reaches the first part and the server, also in a pip
   for (const script of ['node first.js && node server.js', 'node first.js && node server.js | cat']) {
     site.script(script)
     site.put('first.js', "require('assert').equal(process.env['db.url'], 'x')")
-    await deploy(0, site.write('one'), ...site.flags, '--env', 'db.url=x', '--env', 'a-b=y')
+    await deploy(0, site.write('one'), ...site.flags, '--stop-first', '--env', 'db.url=x', '--env', 'a-b=y')
     expect(JSON.parse(await site.get('/env'))).toMatchObject({ 'db.url': 'x', 'a-b': 'y' })
   }
 })

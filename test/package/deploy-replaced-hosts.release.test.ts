@@ -80,7 +80,7 @@ test.skipIf((whyNoNetwork() ?? whyNoPostgres()) !== undefined)(
     for (const [old, successor] of Object.entries(SUCCESSORS)) await replace(fleet, old, successor)
     await expectServed(client, 'second')
 
-    await fleet.greenroom('deploy', 'site', '--rollback')
+    await fleet.greenroom('deploy', 'site', '--rollback', '--restore-env')
     await expectServed(client, 'first')
     for (const host of fleet.hosts())
       expect(fleet.machines.fetch(fleet.machine(host), `:${PORT}/`)).toBe(`first code with first-token on ${host}\n`)

@@ -291,7 +291,7 @@ describe.for(BOTH_ORDERS)('the command of %s on a host of %s', ([ofLaptop, ofHos
       await laptop.greenroom('deploy', site.write('one'), ...site.flags, '--env', 'A=1', '--trial', '1s')
       await laptop.greenroom('deploy', site.write('two'), '--env', 'A=2')
       expect(await answers()).toEqual(['two', '2'])
-      await laptop.greenroom('deploy', 'site', '--rollback')
+      await laptop.greenroom('deploy', 'site', '--rollback', ...(ofLaptop === 'old' ? [] : ['--restore-env']))
       expect(await answers()).toEqual(['one', '1'])
     })
   })

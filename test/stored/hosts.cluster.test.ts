@@ -101,7 +101,7 @@ async function expectFolderRuns(port: number): Promise<void> {
   const about = async (): Promise<unknown> =>
     await (await fetch(`http://127.0.0.1:${port}`, { headers: { connection: 'close' } })).json()
   await expect.poll(about, patiently).toEqual({ edition: 'two', variable: 'two', starts: 'start;'.repeat(3) })
-  await json('alpha', 'deploy', 'site', '--rollback', ...MESH)
+  await json('alpha', 'deploy', 'site', '--rollback', '--restore-env', ...MESH)
   expect(await about()).toEqual({ edition: 'one', variable: 'one', starts: 'start;'.repeat(4) })
 }
 

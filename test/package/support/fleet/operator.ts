@@ -137,7 +137,13 @@ export class Operator {
     const wanted = command.verb === 'rollback --to' ? pick(this.#random, model.passed.slice(-4, -1)) : undefined
     const to = wanted === undefined ? [] : ['--to', this.#versions[wanted]!]
     const at = Date.now()
-    const { code, output, orders } = await this.#run(command, ['deploy', project.name, '--rollback', ...to])
+    const { code, output, orders } = await this.#run(command, [
+      'deploy',
+      project.name,
+      '--rollback',
+      '--restore-env',
+      ...to,
+    ])
     const hasWarned = output.includes(RELEASE_GETS_NEW_TRIAL)
     // The hosts in sight may keep no good release, as after an undeploy.
     const lacksGood = orders.some(({ host }) => !this.#keptEarlierGood(host, at))
