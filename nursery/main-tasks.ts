@@ -2,6 +2,7 @@ import { waitAtMost } from '../node/async/wait-at-most.ts'
 import type { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { ActorDied, Cancelled, describeDeath, describeError, RemoteActorError } from '../node/errors/errors.ts'
 import type { ActorProcess } from './process/actor-process.ts'
+import { asOrderly } from './process/orderly-end.ts'
 import type { ActorRuntime } from './runtime/actor-runtime.ts'
 import type { TaskGroup } from './task-group.ts'
 import type { ChildRecorder } from './events/report.ts'
@@ -51,7 +52,8 @@ export class MainTasks {
       }
     }
     await this.#linger(process)
-    const { death } = await process.end(new Cancelled(this.#runtime.actor.name, 'its main task is done'))
+    const reason = new Cancelled(this.#runtime.actor.name, 'its main task is done')
+    const { death } = await process.end(outcome === undefined ? asOrderly(reason) : reason)
     if (outcome?.counts) recorder.end('failed', describeError(outcome.error))
     else if (death !== undefined) recorder.end('failed', describeDeath(death, recorder.name))
     else recorder.end(outcome === undefined ? 'done' : 'cancelled')

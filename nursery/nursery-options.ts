@@ -68,12 +68,12 @@ export interface NurseryOptions {
    * kills at once. Default 1,000, times 0.75 for each level below a root's children.
    *
    * - If you give an actor a shorter period, the defaults of its descendants become shorter too.
-   * - A one-shot that finishes by itself gets the default period to exit, also if this is 0.
+   * - An orderly end, as of a one-shot that has returned, has 10 s before this period begins, also if this is 0.
    * - An actor that is still booting is killed at once.
    * - If an actor does not acknowledge `portal.cancelActor()` in time, its parent stops it by force, even if the
    *   requester has stopped waiting.
    * - If the parent itself was delayed, it checks whether the child has exited before it takes the next step.
-   * - Calls and `onExit` handlers that are cut off when the period ends are logged.
+   * - Calls that are cut off when the period ends are logged. `onExit` handlers that are cut off fail the nursery.
    */
   readonly graceMs?: Milliseconds
   /**
@@ -311,7 +311,7 @@ export function checkRestart(restart: RestartPolicy | undefined, strategy: Strat
 }
 
 /** The default grace period for the children of an actor at `depth` whose own grace period is `own`. */
-export function defaultGrace(depth: number, own: number | undefined): number {
+function defaultGrace(depth: number, own: number | undefined): number {
   const shrunk = CANCEL_GRACE_MS * GRACE_PER_LEVEL ** depth
   return Math.max(MIN_GRACE_MS, Math.min(shrunk, (own ?? Number.POSITIVE_INFINITY) * GRACE_PER_LEVEL))
 }

@@ -23,7 +23,6 @@ import {
   type ActorOptions,
   actorSpec,
   checkRestart,
-  defaultGrace,
   type NurseryOptions,
   type NurserySettings,
   nurserySettings,
@@ -118,7 +117,8 @@ export interface Nursery {
  *
  * - The nursery includes every error that was thrown: simultaneous ones, equal ones, and those from clean-up code. A
  *   child that would have failed later, but was cancelled first, counts as cancelled.
- * - The nursery never includes its own cancellation, or the death of an actor that it has killed.
+ * - The nursery never includes its own cancellation, or the death of an actor that it has killed at a cancel.
+ * - It fails with `ActorDied` if an actor's `onExit` handlers are cut off, or any clean-up of its orderly end.
  * - Within one function, JavaScript lets an error in a `finally` block replace the earlier error, so the nursery sees
  *   only the later one. `await using` keeps both in a `SuppressedError`, and the nursery's message shows both.
  * - A task that fails makes its nursery fail, even if nobody reads its `result()`.
@@ -162,6 +162,11 @@ export async function openNursery<T>(
 /** Makes trees show a nursery as a part of a pool. */
 export function markAsPool(nursery: Nursery, name: string): void {
   ;(nursery as NurseryBlock).recorder.pool = name
+}
+
+/** Adds a failure to a nursery, also to one that is cancelled. */
+export function failNursery(nursery: Nursery, error: unknown): void {
+  ;(nursery as NurseryBlock).fail(error)
 }
 
 class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
@@ -220,6 +225,10 @@ class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
   cancel(): void {
     this.#ownCancel ??= new Cancelled(this.#runtime.actor.name, 'nursery.cancel()')
     this.scope.cancel(this.#ownCancel)
+  }
+
+  fail(error: unknown): void {
+    this.#group.fail(error)
   }
 
   async run<T>(body: (nursery: Nursery) => T | Promise<T>): Promise<T> {
@@ -350,11 +359,8 @@ class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
     this.#group.assertOpen()
     const spec = this.#specOf(name, { ...options, modules: [module] })
     const recorder = this.recorder.open('one-shot', name)
-    const { depth, graceMs } = this.#runtime.options
-    // With a grace period of 0 a cancel kills the actor, but a normal end still needs time to clean up.
-    const ownEndMs = spec.graceMs === 0 ? defaultGrace(depth, graceMs) : spec.graceMs
     const onStarted = this.#mainTasks.expect()
-    const { process, target } = await this.#boot(spec, recorder, ownEndMs).catch((error: unknown) => {
+    const { process, target } = await this.#boot(spec, recorder).catch((error: unknown) => {
       onStarted()
       throw error
     })
@@ -376,12 +382,8 @@ class NurseryBlock implements Nursery, LiveNursery, EndingNursery {
   }
 
   /** Registers the child before the first await, so that a cancel at any moment reaches it. */
-  async #boot(
-    spec: ActorSpec,
-    recorder: ChildRecorder,
-    graceMs = spec.graceMs,
-  ): Promise<{ process: ActorProcess; target: Target }> {
-    const process = spawnActor(this.#runtime, { ...spec, graceMs, cancelGraceMs: spec.graceMs }, recorder)
+  async #boot(spec: ActorSpec, recorder: ChildRecorder): Promise<{ process: ActorProcess; target: Target }> {
+    const process = spawnActor(this.#runtime, spec, recorder)
     const end = (reason: Cancelled): void => void process.end(reason, spec.graceMs)
     const unlink = this.scope.onCancel(end)
     this.#group.track(process.exited.then(unlink))

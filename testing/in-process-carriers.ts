@@ -75,7 +75,7 @@ class InProcessCarrier implements Carrier {
   send(message: ParentMessage): void {
     const scope = this.#carriers.machineScope ?? currentScope()
     if (message.type === 'boot') this.#boot = scope.run(async () => await this.#start(message))
-    else if (message.type === 'cancel') void this.#end(toCancelled(message))
+    else if (message.type === 'cancel') void this.#end(toCancelled(message), message.finishMs)
     else if (message.type === 'access') void this.#boot?.then(() => this.#runtime?.applyAccess(message))
     else if (isParentRequest(message)) void this.#runtime?.scope.run(async () => await this.#requests?.handle(message))
   }
@@ -110,6 +110,7 @@ class InProcessCarrier implements Carrier {
         runningNetwork: network,
         sharesProcess: true,
         carriers,
+        tellParent: (reply) => this.#events.onMessage(reply),
       })
       this.#runtime = runtime
       trackActor(runtime)
@@ -125,11 +126,12 @@ class InProcessCarrier implements Carrier {
     }
   }
 
-  async #end(reason: Cancelled): Promise<void> {
-    if (this.#ending) return
+  async #end(reason: Cancelled, finishMs = 0): Promise<void> {
+    if (this.#ending) return this.#runtime?.scope.cancel(reason)
     this.#ending = true
     this.#requests?.flush()
     this.#events.onMessage({ type: 'cancelled', ...toSentCancel(reason) })
+    await this.#runtime?.drain.finish(reason, finishMs)
     await this.#runtime?.stop(reason)
     this.#exit('it has ended', 0)
   }

@@ -23,7 +23,7 @@ export interface TestActor {
    */
   act<T>(body: () => T | Promise<T>): Promise<T>
   /**
-   * Stops the actor gracefully: it drains if it has a `drainMs`, and its tasks are cancelled and clean up. Resolves when
+   * Ends the actor in order, as `leave()` of `joinMesh` does. Resolves when
    * all roots have seen it leave.
    */
   leave(): Promise<void>
@@ -60,9 +60,11 @@ export class LiveActor implements TestActor {
 
   async leave(): Promise<void> {
     const { drain } = this.runtime
-    await (drain.isWanted ? drain.run() : drain.flush())
-    await this.runtime.stop('the test called leave()')
+    const reason = new Cancelled(this.name, 'the test called leave()')
+    await (drain.isWanted ? drain.run() : drain.finish(reason))
+    await this.runtime.stop(reason)
     await this.#onEnd(this)
+    this.runtime.assertCleanedUp()
   }
 
   async die(): Promise<void> {

@@ -3,6 +3,7 @@ import { constants } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { CANCEL_GRACE_MS } from '../../nursery/nursery-options.ts'
+import { ORDERLY_GRACE_MS } from '../../nursery/process/orderly-end.ts'
 import { hasOwnHandler, wasSigtermHandled } from '../../nursery/process/stop-signal.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { DrainParticipant } from '../../nursery/runtime/drain-participant.ts'
@@ -37,7 +38,7 @@ export class CleanUp implements DrainParticipant {
 
   #signalAtExit(ms: number): void {
     exitSteps.set(this.#runtime, {
-      ms: CANCEL_GRACE_MS + ms,
+      ms: CANCEL_GRACE_MS + ORDERLY_GRACE_MS + ms,
       run: async (stopped) => await this.#runSigtermHandlers(stopped, ms),
     })
   }
@@ -50,13 +51,13 @@ export class CleanUp implements DrainParticipant {
       printWarning(`${main.id} was cancelled, but has not returned by the end of the drain (--drain)`)
       throw error
     } finally {
-      this.userCode = undefined
+      if (!main.isRunning) this.userCode = undefined
     }
   }
 
   /** As in plain Node, the handlers are done when the process exits or its event loop is empty. */
   async #runSigtermHandlers(stopped: Promise<void>, ms: number): Promise<void> {
-    await waitAtMost(CANCEL_GRACE_MS, stopped)
+    await waitAtMost(CANCEL_GRACE_MS + this.#runtime.drain.finishMs, stopped)
     const ends: Promise<unknown>[] = [once(process, 'beforeExit')]
     // This main function may be waiting for the signal.
     if (this.#main?.isRunning === true) ends.push(Promise.all([this.#main.ended, stopped]))

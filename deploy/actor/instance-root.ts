@@ -46,5 +46,7 @@ async function leave(runtime: ActorRuntime): Promise<void> {
   // A handler may still make calls. Without one, the signal would end the process before it has left the mesh.
   if (process.listenerCount('SIGTERM') > 0) return
   // A server keeps its pool open with a block that never returns, and the stop would wait for that.
-  await waitAtMost(DEPLOYED_LEAVE_MS, runtime.stop('its deployment stops'))
+  const stopped = runtime.stop('its deployment stops')
+  await waitAtMost(DEPLOYED_LEAVE_MS, stopped)
+  if (runtime.nurseries().length === 0) await waitAtMost(runtime.drain.finishMs, stopped)
 }

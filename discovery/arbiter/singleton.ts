@@ -6,6 +6,7 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
 import { cancelScope, checkBody } from '../../node/scopes/timeouts.ts'
+import { endlessCalls } from '../../rpc/callee/task.ts'
 import { coreLimits } from '../core/registry/limits.ts'
 import { memberDiscovery } from '../shell/discovery.ts'
 import { acquire, type Claim } from './claim.ts'
@@ -75,12 +76,17 @@ export async function singleton<T>(
 ): Promise<T> {
   checkBody('singleton', work)
   const { replicas } = readOptions('singleton', options, SINGLETON_OPTIONS)
+  for (const scope of currentScope().lineage()) endlessCalls.add(scope)
   const unwatch = replicas === undefined ? undefined : watchReplicas(memberDiscovery(), name, replicas)
   try {
     for (;;) {
       const held = await awaitNameUnlessDraining(name, replicas)
       try {
-        return await held.run(() => runWork(held, work))
+        const { cancelled, value } = await cancelScope(async (scope) => {
+          const unlink = onAbort([memberDiscovery().finishing.signal], () => scope.cancel('its actor is ending'))
+          return await held.run(() => runWork(held, work)).finally(unlink)
+        })
+        if (!cancelled) return value as T
       } catch (error) {
         // Any other error than the loss of the name is the work's own.
         if (!isCancellationError(error, held.signal.reason)) throw error

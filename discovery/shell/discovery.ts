@@ -99,6 +99,8 @@ export interface Discovery {
   readonly life: CancelScope
   /** Aborted when the actor begins to drain. */
   readonly draining: AbortController
+  /** Aborts when an orderly end begins to wait for the actor's calls. */
+  readonly finishing: AbortController
   /** Incarnation of this actor. */
   readonly inc: number
   /** The core's state. Do not modify it. */

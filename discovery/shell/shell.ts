@@ -75,6 +75,7 @@ class Shell implements Discovery {
   readonly scope: CancelScope
   readonly life = new CancelScope()
   readonly draining = new AbortController()
+  readonly finishing = new AbortController()
   readonly mesh: string
   readonly root: string
   readonly inc: number

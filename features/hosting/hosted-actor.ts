@@ -14,6 +14,7 @@ import type { Carrier, CarrierEvents } from '../../nursery/process/carrier.ts'
 import { hasWhyCode, toCancelled, type Why } from '../../node/errors/why-code.ts'
 import { type ChildRecorder, whyCancelled } from '../../nursery/events/report.ts'
 import { guardedOnOpenHost, hostedOwners } from '../../nursery/process/hosted-owners.ts'
+import { asOrderly, finishMsOf } from '../../nursery/process/orderly-end.ts'
 import { inheritedSettings, makeBootMessage } from '../../nursery/runtime/make-boot-message.ts'
 import { spawnedData } from '../../nursery/runtime/feature.ts'
 import { HostedOutput } from './hosted-output.ts'
@@ -90,15 +91,13 @@ export class HostedActor {
     this.placement = options.placement
     this.owner = options.owner
     this.#ownerWasThere = runtime.discovery.state.registry.get(this.owner) !== undefined
-    const { owner, name, bootTimeoutMs } = order
-    const graceMs = order.normalGraceMs
+    const { owner, name, graceMs, bootTimeoutMs } = order
     this.#process = new ActorProcess(
       (events) => this.#start(events),
       makeBootMessage(
         runtime,
         {
           ...order,
-          graceMs,
           modules: order.modules.map(({ namespace }, index) => ({ url: urls[index]!, namespace })),
           owner: { name: owner.name, id: this.owner, addresses: owner.addresses },
         },
@@ -151,12 +150,12 @@ export class HostedActor {
       case BEAT_BACK:
         this.#renew(Math.min(frame.beat, this.#elapsed))
         return
-      case END:
-        void this.#process.end(
-          because(toCancelled(frame), frame.cause),
-          frame.isNormal ? undefined : this.#options.order.graceMs,
-        )
+      case END: {
+        const { graceMs, normalGraceMs } = this.#options.order
+        const { finishMs = frame.isNormal ? normalGraceMs - graceMs : 0 } = frame
+        void this.#process.end(asOrderly(because(toCancelled(frame), frame.cause), finishMs), graceMs)
         return
+      }
       case PASS:
         this.#pass(frame.message)
     }
@@ -198,7 +197,7 @@ export class HostedActor {
       this.#emit({ type: 'givenUp', ...given })
     }
     void this.#process.end(
-      because(new Cancelled(runtime.actor.name, given.why), cause),
+      asOrderly(because(new Cancelled(runtime.actor.name, given.why), cause), finishMsOf(cause)),
       Math.min(order.graceMs, maxGraceMs),
     )
   }
@@ -264,6 +263,7 @@ export class HostedActor {
       case 'identified':
       case 'signalled':
       case 'needsTime':
+      case 'cleanUp':
       case 'writing':
       case 'prepared':
     }
@@ -295,7 +295,7 @@ export class HostedActor {
     this.#exited = true
     stopTimer(this.#leaseTimer)
     await this.#output?.rest()
-    this.#emit({ type: 'exited', how, code, planned: this.#process.planned })
+    this.#emit({ type: 'exited', how, code, planned: this.#process.planned, cutOff: this.#process.cutOff })
     stopTimer(this.#heartbeatTimer)
     // An unreachable owner may reconnect to receive the exit.
     this.#releaseTimer = startMeshTimer(this.#options.order.lostAfterMs, () => this.forget())

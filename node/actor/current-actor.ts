@@ -45,8 +45,9 @@ export interface Actor {
    * Registers a clean-up handler. It runs when the actor ends normally, is cancelled, fails in its main task or, in a
    * child, has an uncaught error. It does not run after a kill or `process.exit()`.
    *
-   * Handlers run in reverse order of registration, after the actor's tasks have ended. Together they have 1,000 ms,
-   * within the actor's grace period. If one throws, the error is logged and the others still run.
+   * Handlers run in reverse order of registration, after the actor's tasks have ended. Together they have the rest of
+   * the 10 s of an orderly end, or else of the actor's `graceMs`, which is 1,000 ms in a root. If they are cut off, the
+   * actor's nursery, `run()` or `leave()` fails. If one throws, the error is logged and the others still run.
    *
    * If a handler hangs, the remaining handlers start when nine tenths of their common time have passed.
    *

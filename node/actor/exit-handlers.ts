@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { CancelScope, currentScope } from '../scopes/cancel-scope.ts'
-import { InvalidArgument, LimitExceeded } from '../errors/errors.ts'
+import { GreenroomError, InvalidArgument, LimitExceeded } from '../errors/errors.ts'
 import { areaLog, warnOfSlowness } from './log.ts'
 import { runningTime, startRealTimer } from '../scopes/clock.ts'
 import { HoldableTimer } from '../scopes/holds.ts'
@@ -8,15 +8,19 @@ import { SavedContext } from '../scopes/saved-context.ts'
 
 /** `onExit` handlers per actor. @limit Actors */
 export const MAX_EXIT_HANDLERS = 1_000
-/** The time for all `onExit` handlers together. Those that have not finished by then are abandoned. @limit Internal */
-export const EXIT_HANDLERS_MS = 1_000
-/** The fraction of that time in which handlers run one by one. The remaining ones then start concurrently. */
+/** The fraction of their time in which handlers run one by one. The remaining ones then start concurrently. */
 const SEQUENTIAL_SHARE = 0.9
 
 /** An actor's `onExit` handlers. They run once, in reverse order of registration. */
 export class ExitHandlers {
   readonly #handlers: (() => unknown)[] = []
   #running: Promise<void> | undefined
+  /** Set if the handlers have run out of time. */
+  cutOff: GreenroomError | undefined
+
+  get isEmpty(): boolean {
+    return this.#handlers.length === 0
+  }
 
   /** Returns a function that unregisters the handler. */
   add(release: () => unknown): () => void {
@@ -53,7 +57,9 @@ export class ExitHandlers {
     scope.deadline = runningTime() + ms
     const over = Promise.withResolvers<void>()
     const cutOff = (): void => {
-      warnOfSlowness('actor', `onExit handlers did not finish within ${Math.round(ms)} ms and were cut off`)
+      const what = `onExit handlers did not finish within ${Math.round(ms)} ms and were cut off`
+      this.cutOff = new GreenroomError('CLEAN_UP_CUT_OFF', `${what}: do slow work before the actor ends`)
+      warnOfSlowness('actor', what)
       scope.cancel(`the onExit handlers timed out after ${ms} ms`)
       over.resolve()
     }

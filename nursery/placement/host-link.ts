@@ -9,6 +9,7 @@ import { BLOCKED_MS, withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { libp2pWire, type Wire } from '../../rpc/wire/wire.ts'
+import { finishMsOf } from '../process/orderly-end.ts'
 import { ORPHAN_GRACE_MS } from '../process/orphan-guard.ts'
 import { goneAfterMs, LATE_END_MS, SILENCE_CAUSES } from './placement-times.ts'
 import {
@@ -103,16 +104,9 @@ export class HostLink {
   #receivedAt = 0
   #checkedAt = 0
   #lastEvent = 0
-  #end:
-    | readonly [
-        type: typeof END,
-        by: string,
-        why: string,
-        isNormal: boolean,
-        cause: string | null,
-        whyCode: string | null,
-      ]
-    | undefined
+  /** The END frame, which is sent again after a reconnect. */
+  #end: readonly unknown[] | undefined
+  #isEndingInOrder = false
   #watch: MeshTimer | undefined
   #wake: (() => void) | undefined
   #probing = false
@@ -124,10 +118,12 @@ export class HostLink {
     void outsideScopes(async () => await this.#requestSpawn())
   }
 
-  /** Asks the hosting root to end the actor, now or as soon as it is reached again. */
-  end({ by, why, whyCode }: SentCancel, isNormal: boolean, cause?: string): void {
-    if (this.#end !== undefined || this.#state === 'over') return
-    this.#end = [END, by, why, isNormal, cause ?? null, whyCode ?? null]
+  /** Asks the hosting root to end the actor, now or as soon as it is reached again. Only an orderly end is replaced. */
+  end(reason: SentCancel, cause?: string): void {
+    if ((this.#end !== undefined && !this.#isEndingInOrder) || this.#state === 'over') return
+    const finishMs = finishMsOf(reason)
+    this.#isEndingInOrder = finishMs > 0
+    this.#end = [END, reason.by, reason.why, this.#isEndingInOrder, cause ?? null, reason.whyCode ?? null, finishMs]
     if (this.#state === 'dialling') this.#dialling.abort(new Error('the placement was abandoned'))
     else this.#send(this.#end)
   }

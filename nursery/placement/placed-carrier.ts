@@ -19,6 +19,7 @@ import { decodeFailure } from '../../rpc/codec/error-codec.ts'
 import { MAX_FRAME_BYTES } from '../../rpc/wire/frame-reader.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
 import { type OutputListener, passOutput } from '../process/actor-output.ts'
+import { CANCEL_GRACE_MS } from '../nursery-options.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { type BootMessage, isParentRequest, type ParentMessage } from '../process/boot-message.ts'
 import type { Carrier, CarrierEvents, Shutdown } from '../process/carrier.ts'
@@ -79,7 +80,6 @@ export class PlacedCarrier implements Carrier, Shutdown {
   #peer: { readonly id: string; readonly treeKey: Uint8Array } | undefined
   #order: SpawnOrder | undefined
   #reason: SentCancel | undefined
-  #isHurried = false
   #gone = false
   #late: MeshTimer | undefined
 
@@ -129,24 +129,22 @@ export class PlacedCarrier implements Carrier, Shutdown {
   }
 
   end(reason: Cancelled, _isUp: boolean, cause?: string): void {
-    this.#end(reason, !this.#isHurried, cause)
+    this.#end(reason, cause)
   }
 
   startGracePeriod(): void {}
 
-  /** The hosting root has both grace periods from the order, and is told which one applies. */
-  shortenGracePeriod(): void {
-    this.#isHurried = true
-  }
+  /** The hosting root has the grace period from the order. */
+  shortenGracePeriod(): void {}
 
   stop(): void {
     stopTimer(this.#late)
   }
 
-  #end(reason: SentCancel, isNormal = false, cause?: string): void {
+  #end(reason: SentCancel, cause?: string): void {
     this.#reason ??= reason
     this.#unwanted.abort(new Error('the placement was abandoned'))
-    this.#link?.end(reason, isNormal, cause)
+    this.#link?.end(reason, cause)
   }
 
   /**
@@ -296,6 +294,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
       }
       case 'exited':
         if (event.planned !== undefined) this.#events.onPlanned?.(`${event.planned} (on ${host})`)
+        this.#events.onMessage({ type: 'cleanUp', unfinished: event.cutOff, isOver: true })
         this.#exit(`${event.how} (on ${host})`, event.code)
         return
       case 'ready':
@@ -349,8 +348,8 @@ export class PlacedCarrier implements Carrier, Shutdown {
       metadata: boot.metadata,
       hasSetup: boot.hasSetup,
       logLevel: boot.logLevel,
-      graceMs: spec.cancelGraceMs ?? boot.graceMs,
-      normalGraceMs: boot.graceMs,
+      graceMs: boot.graceMs,
+      normalGraceMs: boot.graceMs || CANCEL_GRACE_MS,
       drainMs: boot.drainMs,
       bootTimeoutMs: spec.bootTimeoutMs,
       limits: boot.limits,

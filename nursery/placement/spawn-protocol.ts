@@ -59,7 +59,7 @@ export interface SpawnOrder {
   readonly graceMs: number
   /** Milliseconds that calls in flight get in a drain. */
   readonly drainMs?: number | undefined
-  /** The grace period at a normal end, such as that of a finished one-shot. */
+  /** The last release's grace period at an orderly end, which is never 0. */
   readonly normalGraceMs: number
   readonly bootTimeoutMs: number
   readonly limits: ActorLimits
@@ -89,12 +89,13 @@ export type PlacementEvent =
   | { readonly type: 'step'; readonly step: StepName; readonly why: string }
   /** The hosting root is stopping the actor on its own initiative. */
   | ({ readonly type: 'givenUp' } & Why)
-  /** `planned` says why, if the end was planned. */
+  /** `planned` says why, if the end was planned. `cutOff` names clean-up that has run out of time. */
   | {
       readonly type: 'exited'
       readonly how: string
       readonly code: number | null
       readonly planned?: string | undefined
+      readonly cutOff?: string | undefined
     }
 
 /** The actor's IPC messages that a hosting root relays to the owner. It handles all others itself. */
@@ -102,7 +103,8 @@ export type RelayedReply = Extract<ChildMessage, { type: 'described' | 'recalled
 
 const { count } = v
 const text = v.map(v.string, (whole) => whole.slice(0, MAX_REASON_CHARS))
-const whyCode = v.lenient(text)
+const note = v.lenient(text)
+const whyCode = note
 const placement = v.text(PLACEMENT_ID_LENGTH, PLACEMENT_ID_LENGTH)
 const failure = v.unchecked<EncodedFailure>()
 
@@ -122,7 +124,7 @@ const event: v.Shape<PlacementEvent> = v.variant('type', [
   v.object({ type: v.oneOf('cancelled'), by: text, why: text, whyCode }),
   v.object({ type: v.oneOf('step'), step: v.oneOf('cancel', 'SIGTERM', 'SIGKILL'), why: text }),
   v.object({ type: v.oneOf('givenUp'), why: text, whyCode }),
-  v.object({ type: v.oneOf('exited'), how: text, code: v.nullable(v.number), planned: v.lenient(text) }),
+  v.object({ type: v.oneOf('exited'), how: text, code: v.nullable(v.number), planned: note, cutOff: note }),
 ])
 
 // Requests and replies are relayed whole. Their receiver checks the other fields.
@@ -153,6 +155,7 @@ const ownerFrame = v.variant('type', [
     isNormal: v.map(v.unchecked(), (value) => value === true),
     cause: v.map(v.unchecked(), readCause),
     whyCode,
+    finishMs: v.lenient(count),
   }),
   v.tuple({ type: v.oneOf(BEAT_BACK), beat: count }),
   v.tuple({ type: v.oneOf(PASS), message: request }),

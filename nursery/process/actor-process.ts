@@ -23,6 +23,7 @@ import type { Observed, RecallBounds, ObserveFilter } from '../events/observed.t
 import type { StartMethod } from '../events/start-method.ts'
 import { ShutdownEscalation } from './shutdown-escalation.ts'
 import { LatestWins } from './latest-wins.ts'
+import { finishMsOf } from './orderly-end.ts'
 import { withBootTimeout } from './boot-timeout.ts'
 import { hasWhyCode, toCancelled } from '../../node/errors/why-code.ts'
 import { type StepName, whyCancelled } from '../events/report.ts'
@@ -88,6 +89,9 @@ function adviceOn(cause: unknown): string {
 
 const log = areaLog('nursery')
 
+/** What is unfinished in an orderly end, until the child says more. */
+const ANY_CLEAN_UP = 'its orderly end'
+
 /** The owner's handle on one child process or thread, from its start to its confirmed exit. */
 export class ActorProcess implements Describable, Observable {
   readonly #ready = Promise.withResolvers<Target>()
@@ -118,6 +122,9 @@ export class ActorProcess implements Describable, Observable {
   #peerId: string | undefined
   #target: Target | undefined
   #isCancelled = false
+  #isEndingInOrder = false
+  #unfinished: string | undefined
+  #isOutOfTime = false
   #stoppingSince: number | undefined
   #signalTimer: LoopTimer | undefined
   #obeysSignal = false
@@ -154,6 +161,7 @@ export class ActorProcess implements Describable, Observable {
     this.history = writer && new ProcessHistory(writer, () => ({ name: this.name, id: this.#peerId ?? this.id }))
     const onStep = (step: StepName, why: string): void => {
       if (step !== 'cancel') this.history?.forced(step, why)
+      this.#isOutOfTime ||= step !== 'cancel'
       events.onStep(step, why)
     }
     this.ready.catch(() => {})
@@ -192,14 +200,19 @@ export class ActorProcess implements Describable, Observable {
    *
    * A child is killed at once if its grace period is 0, or if it is still booting and so has nothing to clean up.
    *
-   * @param atMostMs shortens the grace period to this
+   * @param reason gives the child time to finish its work, if it is that of an orderly end
+   * @param atMostMs shortens the grace period to this. With any other reason, it also cuts an orderly end short.
    */
   end(reason: Cancelled, atMostMs?: number): Promise<ActorExit> {
     this.#endedFor ??= reason
     this.#stoppingSince ??= performance.now()
     if (atMostMs !== undefined) this.#shutdown.shortenGracePeriod(atMostMs)
-    if (this.#death !== undefined) return this.exited
-    if (!this.#isCancelled) {
+    if (this.#death !== undefined && !this.#isEndingInOrder) return this.exited
+    const isOrderly = finishMsOf(reason) > 0 && this.#target !== undefined
+    if (!this.#isCancelled || (this.#isEndingInOrder && !isOrderly && atMostMs !== undefined)) {
+      this.#isEndingInOrder = isOrderly
+      if (isOrderly) this.#unfinished = ANY_CLEAN_UP
+      else if (this.#unfinished === ANY_CLEAN_UP) this.#unfinished = undefined
       if (this.#target === undefined) this.#ready.reject(reason)
       this.#shutdown.end(reason, this.#target !== undefined, this.history?.cancelled(reason))
     }
@@ -240,6 +253,11 @@ export class ActorProcess implements Describable, Observable {
   /** Who killed the child with {@link destroy}, and why. */
   get killed(): string | undefined {
     return this.#killed
+  }
+
+  /** Names the clean-up that the child had no time to finish. */
+  get cutOff(): string | undefined {
+    return this.#isOutOfTime ? this.#unfinished : undefined
   }
 
   /** The peer id, or an empty string before the child is ready. */
@@ -336,6 +354,10 @@ export class ActorProcess implements Describable, Observable {
         this.stopMs += message.ms
         this.#shutdown.extendGracePeriod?.(message.ms)
         return
+      case 'cleanUp':
+        this.#unfinished = message.unfinished
+        this.#isOutOfTime ||= message.isOver
+        return
       case 'writing':
         // The child is only waiting for its output to be read. Killing it would lose that output.
         this.#shutdown.stop()
@@ -431,6 +453,11 @@ export class ActorProcess implements Describable, Observable {
     this.#requests.clear()
     // A child that has drained dies of the signal. Any other end is a crash during the drain.
     if (this.#drainsForSignal && (code === 143 || signal === 'SIGTERM')) this.#plan('it was drained after SIGTERM')
+    if (this.cutOff !== undefined && this.#death === undefined) {
+      this.#planned = undefined
+      const cure = 'make that faster, or give the actor a longer graceMs'
+      this.#death = new ActorDied(this.#ref(), `its grace period is over, which has cut off ${this.cutOff}: ${cure}`)
+    }
     const [death, planned] = [this.#death, this.#planned]
     if (planned !== undefined) this.history?.ended('cancelled', this.#isCancelled ? undefined : planned)
     else if (death !== undefined) this.history?.ended('failed', describeDeath(death, this.name))

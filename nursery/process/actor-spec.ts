@@ -17,8 +17,6 @@ export interface ActorSpec {
   readonly setup?: Setup | undefined
   readonly logLevel: LogLevel
   readonly graceMs: number
-  /** The grace period after a cancel, if shorter than the one after a normal end. */
-  readonly cancelGraceMs?: number
   /** Milliseconds that calls in flight get in a drain. */
   readonly drainMs?: number | undefined
   readonly bootTimeoutMs: number

@@ -94,8 +94,8 @@ export type ParentMessage =
   | PrepareMessage
   | EnvironmentMessage
   | AccessMessage
-  /** `cause` is the id of the parent's history entry for this cancel. */
-  | ({ readonly type: 'cancel'; readonly cause?: string | undefined } & SentCancel)
+  /** `cause` is the id of the parent's history entry for this cancel. `finishMs` is the time of an orderly end, or 0. */
+  | ({ readonly type: 'cancel'; readonly cause?: string | undefined; readonly finishMs: number } & SentCancel)
   /** Answers `signalled` if the parent is not stopping: the child cleans up, then exits by the signal. */
   | { readonly type: 'obeySignal' }
   /** The grace period is over: the child stops deferring SIGTERM. */
@@ -138,8 +138,10 @@ export type ChildMessage =
   | { readonly type: 'ready'; readonly target: Target }
   /** The child received SIGTERM and waits for the parent's decision. It would drain for up to `drainMs`. */
   | { readonly type: 'signalled'; readonly drainMs: number }
-  /** The child is stopping, and has an `ExitStep` that takes up to `ms`. */
+  /** The child is stopping, and needs up to `ms` for an `ExitStep`, or for its orderly end after a drain. */
   | { readonly type: 'needsTime'; readonly ms: number }
+  /** Names the clean-up that the child is running, or with `isOver` that which it has cut off. */
+  | { readonly type: 'cleanUp'; readonly unfinished: string | undefined; readonly isOver: boolean }
   /** The child has cleaned up, and exits once its output has been read. */
   | { readonly type: 'writing' }
   /** Answers `describe`. */

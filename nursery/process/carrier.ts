@@ -49,7 +49,7 @@ export interface Carrier {
 /** Stops an actor's process or thread. */
 export interface Shutdown {
   /**
-   * Cancels the actor, and escalates to signals if it does not exit.
+   * Cancels the actor, and escalates to signals if it does not exit. A second call cuts an orderly end short.
    *
    * @param isUp false while the actor boots; it is then killed at once, as with a grace period of 0
    */
@@ -59,7 +59,7 @@ export interface Shutdown {
   kill(why: string): void
   /** Shortens the grace period of a current or future shutdown. */
   shortenGracePeriod(graceMs: number): void
-  /** Starts the running grace period of a local child again, longer by `extraMs`. */
+  /** Gives a local child `extraMs` from now, before its grace period. */
   extendGracePeriod?(extraMs: number): void
   /** Cancels any pending step. */
   stop(): void

@@ -1,8 +1,9 @@
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { toSentCancel } from '../../node/errors/why-code.ts'
 import { warnOfSlowness } from '../../node/actor/log.ts'
-import { startRealTimer } from '../../node/scopes/clock.ts'
+import { runningTime, startRealTimer } from '../../node/scopes/clock.ts'
 import type { Carrier, Shutdown } from './carrier.ts'
+import { finishMsOf } from './orderly-end.ts'
 import { type StepName, whyCancelled } from '../events/report.ts'
 import { HoldableTimer, isHeld } from '../../node/scopes/holds.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
@@ -16,6 +17,8 @@ export class ShutdownEscalation implements Shutdown {
   readonly #carrier: Carrier
   readonly #onStep: (step: StepName, why: string) => void
   #graceMs: number
+  /** The grace period begins no earlier than this, by `runningTime()`. */
+  #extendedUntil = 0
   #timer: HoldableTimer | undefined
   #phase: 'no' | 'grace' | 'force' = 'no'
 
@@ -27,7 +30,8 @@ export class ShutdownEscalation implements Shutdown {
   }
 
   end(reason: Cancelled, isUp: boolean, cause?: string): void {
-    if (!isUp || this.#graceMs === 0) {
+    const finishMs = finishMsOf(reason)
+    if (!isUp || this.#graceMs + finishMs === 0) {
       // A child that is stopped in a debugger is killed when it continues.
       const kill = (): void => this.kill(whyCancelled(reason))
       if (isHeld(this.#carrier)) this.#timer = new HoldableTimer(this.#carrier, 0, kill, startRealTimer)
@@ -35,20 +39,22 @@ export class ShutdownEscalation implements Shutdown {
       return
     }
     this.#onStep('cancel', whyCancelled(reason))
-    this.#carrier.send({ type: 'cancel', ...toSentCancel(reason), cause })
+    this.#carrier.send({ type: 'cancel', ...toSentCancel(reason), cause, finishMs })
+    this.#extendedUntil = runningTime() + finishMs
+    this.#restart()
     this.startGracePeriod()
   }
 
   startGracePeriod(): void {
     if (this.#carrier.gone || this.#phase !== 'no') return
     this.#phase = 'grace'
-    this.#signalAfter(this.#graceMs)
+    const extraMs = Math.max(0, this.#extendedUntil - runningTime())
+    this.#signalAfter(Math.min(MAX_TIMEOUT_MS, Math.round(this.#graceMs + extraMs)))
   }
 
   extendGracePeriod(extraMs: number): void {
-    if (this.#carrier.gone || this.#phase !== 'grace') return
-    this.#timer?.stop()
-    this.#signalAfter(Math.min(MAX_TIMEOUT_MS, Math.round(this.#graceMs + extraMs)))
+    this.#extendedUntil = Math.max(this.#extendedUntil, runningTime() + extraMs)
+    this.#restart()
   }
 
   #signalAfter(graceMs: number): void {
@@ -66,6 +72,11 @@ export class ShutdownEscalation implements Shutdown {
   shortenGracePeriod(graceMs: number): void {
     if (graceMs >= this.#graceMs) return
     this.#graceMs = graceMs
+    this.#extendedUntil = 0
+    this.#restart()
+  }
+
+  #restart(): void {
     if (this.#phase !== 'grace') return
     this.#timer?.stop()
     this.#phase = 'no'

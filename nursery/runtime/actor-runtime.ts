@@ -73,6 +73,8 @@ export interface ActorRuntime {
   atEnd(stop: () => unknown): void
   /** Cancels all work, leaves the mesh and closes everything, in bounded time. Later calls wait for the first one. */
   stop(why: string | Cancelled): Promise<void>
+  /** @throws GreenroomError `CLEAN_UP_CUT_OFF` if the stop has cut off the `onExit` handlers */
+  assertCleanedUp(): void
 }
 
 const runtimes = new PerActor<ActorRuntime>()

@@ -50,8 +50,6 @@ export interface ServedCaller {
 export interface DrainedOutbox {
   /** Names the wait in the actor's list of waits. */
   readonly label: string
-  /** Milliseconds that `flush` gets when the actor stops without a drain. */
-  readonly exitMs: number
   /** Waits until the queued messages are sent, or their receivers are silent. */
   flush(): Promise<void>
 }

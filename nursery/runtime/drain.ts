@@ -13,11 +13,13 @@ import { ask } from '../../rpc/functions/define-builtin.ts'
 import { DRAIN_TREE, MEMBER_DRAINING, USE_SERVICE } from './builtins.ts'
 import type { Refused } from '../../rpc/callee/callee.ts'
 import { untilDelivered } from '../../rpc/callee/delivery.ts'
-import type { Task } from '../../rpc/callee/task.ts'
+import { endlessCalls, type Task } from '../../rpc/callee/task.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { ActorProcess } from '../process/actor-process.ts'
 import type { Children } from '../process/children.ts'
+import { asOrderly, finishMsOf } from '../process/orderly-end.ts'
+import { holdableWait } from './teardown.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
 import type { DrainedOutbox, DrainParticipant, ServedCaller, ServedCalls } from './drain-participant.ts'
 
@@ -77,6 +79,11 @@ export class Drain {
     return this.#userCode().length > 0
   }
 
+  /** The milliseconds that are left for the orderly end which follows a complete drain; otherwise 0. */
+  get finishMs(): number {
+    return finishMsOf(this)
+  }
+
   /** Whether SIGTERM and `leave()` have to wait for a drain. */
   get isWanted(): boolean {
     return !this.#discovery.scope.cancelled && (this.hasBegun || (this.#configuredMs() ?? 0) > 0)
@@ -117,9 +124,44 @@ export class Drain {
     return this.#running
   }
 
-  /** Takes only step 6, before a stop without a drain. A cancel of the actor ends it at once. Never rejects. */
+  /**
+   * Begins an orderly end without a drain: waits up to `ms` for plain calls and queued messages. The caller must then stop
+   * the actor for the same reason. A cancel of the actor ends the wait at once. Never rejects.
+   */
+  async finish(reason: Cancelled, ms?: number): Promise<void> {
+    const { scope } = this.#discovery
+    if (finishMsOf(asOrderly(reason, ms)) === 0 || this.hasBegun || scope.cancelled) return
+    // A function that awaits `leave()` must not wait for itself.
+    const own = new Set(currentScope().lineage())
+    const plainCalls = (): Task[] => this.#calls().filter((call) => !endlessCalls.has(call) && !own.has(call))
+    const finishWork = async (): Promise<void> => {
+      if (this.#options.drainMs !== 0 && plainCalls().length > 0) await this.#finishCalls(plainCalls, reason)
+      await this.flush()
+    }
+    // Either may reject for the actor's cancel, which only ends the wait.
+    await holdableWait(finishMsOf(reason), untilCancelled(scope, scope.run(finishWork))).catch(() => {})
+  }
+
+  /** Waits until the queued messages are sent. Whatever stays unsent is logged when the actor ends. */
   async flush(): Promise<void> {
-    for (const outbox of this.#outboxes()) await this.#within(outbox.exitMs, outbox.label, () => outbox.flush())
+    await Promise.allSettled(this.#outboxes().map(async (outbox) => await outbox.flush()))
+  }
+
+  /** The actor's own tree is served at first, because the running calls may depend on its calls. */
+  async #finishCalls(plainCalls: () => Task[], reason: Cancelled): Promise<void> {
+    this.#discovery.metadata.leaveAll()
+    this.#discovery.draining.abort()
+    this.#discovery.finishing.abort()
+    for (const refused of ['other trees', 'all'] as const) {
+      this.#refuse(refused)
+      for (const call of this.#calls()) if (endlessCalls.has(call)) call.cancel(reason)
+      await this.#untilAnswered(plainCalls())
+    }
+  }
+
+  #refuse(refused: Refused): void {
+    this.#rpc.refuseCalls(refused)
+    for (const calls of this.#participantCalls()) calls.refuse()
   }
 
   /** Takes steps 1 to 3. */
@@ -148,6 +190,8 @@ export class Drain {
   async #run(askedMs: number | undefined, refused: Refused): Promise<boolean> {
     const isPrepared = await this.prepare(askedMs)
     const isFinished = await this.#finish(refused, isPrepared)
+    // A drain that has finished in time is an orderly end, unless it has had to abandon some of the user's code.
+    if (isPrepared && isFinished && !this.#discovery.scope.cancelled && !this.awaitsUserCode) asOrderly(this)
     return isPrepared && isFinished
   }
 
@@ -177,10 +221,6 @@ export class Drain {
     const { parent, owner = parent } = this.#options
     const silent = refused === 'all' && owner !== undefined && this.#rpc.hasServed(owner.id) ? [owner.id] : []
     const unconfirmed = new Set<ServedCaller>()
-    const refuse = (): void => {
-      this.#rpc.refuseCalls(refused)
-      for (const calls of this.#participantCalls()) calls.refuse()
-    }
     const hasFinished = await this.#spend('draining its last calls', async () => {
       // A round trip lets in the calls that are on their way. A frozen caller must leave time for those of the others.
       await this.#within(this.#leftMs / 2, 'waiting for calls in transit', async () => {
@@ -189,7 +229,7 @@ export class Drain {
       currentScope().throwIfCancelled()
       // A supervisor keeps its new calls for the next incarnation.
       if (silent.length > 0) await this.#notify(silent[0]!, true).then(() => silent.pop())
-      refuse()
+      this.#refuse(refused)
       await this.#untilAnswered(this.#calls())
       for (const caller of this.#servedCallers()) unconfirmed.add(caller)
       await Promise.all(
@@ -200,7 +240,7 @@ export class Drain {
         }),
       )
     })
-    refuse()
+    this.#refuse(refused)
     if (!hasFinished && mayWarn) {
       const names = [...new Set([...unconfirmed].map(({ name }) => name))]
       if (names.length === 0) this.#warnOfCalls(silent)

@@ -20,5 +20,5 @@ export function whyRefused(runtime: ActorRuntime): string | undefined {
 /** Why a root that has started should get no requests; undefined if it is ready for them. */
 export function whyNotReady(runtime: ActorRuntime): string | undefined {
   if (runtime.scope.cancelled) return 'it is stopping'
-  return runtime.drain.hasBegun ? 'it is draining' : whyRefused(runtime)
+  return runtime.discovery.draining.signal.aborted ? 'it is draining' : whyRefused(runtime)
 }

@@ -11,7 +11,7 @@ import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { CarrierStarter } from '../process/carriers.ts'
-import type { ActorSettings } from '../process/boot-message.ts'
+import type { ActorSettings, ChildMessage } from '../process/boot-message.ts'
 
 export type NetworkSettings = Omit<NetworkOptions, 'identity' | 'secret'>
 
@@ -56,6 +56,8 @@ export interface RuntimeOptions extends ActorSettings {
   readonly parentInc?: number | undefined
   /** Milliseconds that a stopping child has before its parent sends SIGTERM. Undefined for a root. */
   readonly graceMs?: number | undefined
+  /** Set for a child. */
+  readonly tellParent?: ((message: ChildMessage) => unknown) | undefined
   /** Set for the root of a named mesh. */
   readonly files?: MeshFiles | undefined
   /** Roots only. */

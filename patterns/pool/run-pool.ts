@@ -1,8 +1,10 @@
 import { areaLog } from '../../node/actor/log.ts'
+import { Cancelled } from '../../node/errors/errors.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { dependOn } from '../../node/scopes/open-work.ts'
-import { markAsPool, openNursery } from '../../nursery/nursery.ts'
+import { failNursery, markAsPool, openNursery } from '../../nursery/nursery.ts'
+import { asOrderly } from '../../nursery/process/orderly-end.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { loadPlacement } from '../../nursery/spawn/spawn.ts'
 import { type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
@@ -32,10 +34,12 @@ export async function runPool<T>(
     const scope = new CancelScope(currentScope())
     const scheduler = new Scheduler(runtime, settings, scope)
     const unregister = runtime.patterns.add(() => scheduler.figures)
+    const unlink = currentScope().onCancel((reason) => scheduler.workers.cancel(reason))
     try {
       await scheduler.workers.open()
       const value = await body(poolView(scheduler, NO_OPTIONS))
       await scheduler.drain()
+      scope.cancel(asOrderly(new Cancelled(runtime.actor.name, 'its pool has ended')))
       return value
     } finally {
       scope.cancel('its pool has ended')
@@ -43,6 +47,8 @@ export async function runPool<T>(
       await scheduler.workers.closed()
       scope.close()
       unregister()
+      unlink()
+      if (scheduler.workers.cutOff !== undefined) failNursery(nursery, scheduler.workers.cutOff)
     }
   })
 }

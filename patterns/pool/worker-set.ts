@@ -1,5 +1,5 @@
 import { areaLog } from '../../node/actor/log.ts'
-import { ActorDied, describeError, GreenroomError, showActor } from '../../node/errors/errors.ts'
+import { ActorDied, type Cancelled, describeError, GreenroomError, showActor } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { noHost } from '../../nursery/placement/host-choice.ts'
@@ -22,6 +22,8 @@ export interface Demand {
 export class WorkerSet {
   /** Workers that died or were killed. */
   replaced = 0
+  /** The death of the first worker whose clean-up was cut off. */
+  cutOff: unknown
   readonly #runtime: ActorRuntime
   readonly #settings: PoolSettings
   readonly #scope: CancelScope
@@ -77,6 +79,11 @@ export class WorkerSet {
     const { promise } = this.#opening
     this.#adjust()
     await promise
+  }
+
+  /** Also cuts short the orderly end of workers whose scopes are cancelled already. */
+  cancel(reason: Cancelled): void {
+    for (const worker of this.#all) worker.cancel(reason)
   }
 
   /** Resolves when every worker has exited. Cancel the scope first. */
@@ -161,6 +168,7 @@ export class WorkerSet {
 
   #onEnded(host: PoolHost, worker: Worker): void {
     this.#all.delete(worker)
+    this.cutOff ??= worker.cutOff
     if (this.#overlapping.delete(worker)) for (const other of this.ready) this.#recycleIfSpent(other)
     if (host.workers.delete(worker)) this.#onChange()
   }

@@ -1,11 +1,12 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { pollUntil } from '../../node/async/poll-until.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
-import { ActorDied, type ActorRef, BootFailed, describeError } from '../../node/errors/errors.ts'
+import { ActorDied, type ActorRef, BootFailed, Cancelled, describeError } from '../../node/errors/errors.ts'
 import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
 import { markAsPool, type Nursery, openNursery } from '../../nursery/nursery.ts'
 import type { ActorProcess } from '../../nursery/process/actor-process.ts'
+import { asOrderly } from '../../nursery/process/orderly-end.ts'
 import { JournalReader } from './batch-journal.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { registerCaller } from '../../nursery/runtime/drain.ts'
@@ -50,6 +51,8 @@ export class Worker {
   hasWorked = false
   /** Whether its pool killed it, for a task that ignored its cancel. */
   wasKilled = false
+  /** The error of its nursery, if its clean-up was cut off. */
+  cutOff: unknown
   readySince = 0
   idleSince = 0
   /** The ids of the functions that it serves to this actor. Unknown while it starts. */
@@ -135,6 +138,10 @@ export class Worker {
     else this.#events.onLost(death)
   }
 
+  cancel(reason: Cancelled): void {
+    void this.#process?.end(reason, this.#settings.graceMs)
+  }
+
   kill(why: string): void {
     if (this.state === 'stopped') return
     this.wasKilled = true
@@ -158,7 +165,7 @@ export class Worker {
   async #stop(): Promise<void> {
     const { maxTasks, graceMs } = this.#settings
     if (this.wasUsed && maxTasks < Infinity) await waitAtMost(graceMs, this.#awaitLeftCalls())
-    this.scope.cancel('its pool no longer needs it')
+    this.scope.cancel(asOrderly(new Cancelled(this.#runtime.actor.name, 'its pool no longer needs it')))
   }
 
   /** It fails only if the worker has died, which is reported elsewhere. */
@@ -180,6 +187,7 @@ export class Worker {
     try {
       await openNursery(async (nursery) => await this.#start(nursery, hostId))
     } catch (error) {
+      if (this.#process?.cutOff !== undefined) this.cutOff = error
       if (this.state === 'starting') {
         this.scope.cancel('it did not start')
         this.#events.onBootFailed(error)

@@ -18,9 +18,6 @@ import {
 import { answerPublisher } from './answer-publisher.ts'
 import { readTopicName } from './topic-name.ts'
 
-/** The time for sending queued messages when `main` returns or `leave()` is called without a drain. @limit Internal */
-const TOPIC_EXIT_MS = 10_000
-
 /** An actor's endpoint, whose code is imported at the first use of a topic. */
 interface LazyEndpoint<E = Endpoint> {
   readonly ready: Promise<E>
@@ -63,10 +60,8 @@ function start<E extends OwnEndpoint>(
   started: RuntimeState<LazyEndpoint<E>>,
   create: (runtime: ActorRuntime, scope: CancelScope) => Promise<E>,
 ): LazyEndpoint<E> {
-  // A stopping actor may have run its exit handlers. Its endpoint flushes every message instead.
   const flush = async (): Promise<void> => await (await ready).flushAtExit()
-  const unregister = runtime.scope.cancelled ? undefined : runtime.actor.onExit(flush)
-  const participant = { outbox: { label: 'sending topic messages', exitMs: TOPIC_EXIT_MS, flush } }
+  const participant = { outbox: { label: 'sending topic messages', flush } }
   runtime.drain.participants.add(participant)
   // Sending goes on during the actor's clean-up.
   const scope = CancelScope.beside(runtime.scope)
@@ -83,7 +78,6 @@ function start<E extends OwnEndpoint>(
   ready.catch(() => {
     started.delete(runtime)
     runtime.drain.participants.delete(participant)
-    unregister?.()
     unlink()
     scope.close()
   })

@@ -6,7 +6,7 @@ import type { ExposedFunction } from '../functions/exposed.ts'
 import type { ReadyRequest } from '../streams/large-values.ts'
 import { type CallRequest, PART_DATA } from '../wire/protocol.ts'
 import type { StreamArrivals } from '../streams/stream-arrivals.ts'
-import type { Task } from './task.ts'
+import { endlessCalls, type Task } from './task.ts'
 
 /**
  * Runs a stream or context call.
@@ -20,6 +20,7 @@ export async function performStreaming(
   peer: string,
   scope: Task,
 ): Promise<unknown> {
+  endlessCalls.add(scope)
   // Claim the stream before anything can fail, because the caller reads the outcome only after the stream ends.
   const channel = await arrivals.expect(peer, request.id, PART_DATA, scope)
   channel.chargeTo(scope.heap)

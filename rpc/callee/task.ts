@@ -92,6 +92,9 @@ export function setServedKey(key: unknown): void {
   if (task instanceof Task && typeof key === 'string') task.key = key
 }
 
+/** The calls that an orderly end cancels instead of waiting for them: streams, contexts and those that run a singleton. */
+export const endlessCalls: WeakSet<CancelScope> = new WeakSet()
+
 /** Wraps an exposed function, so that its calls wait for `released`. Each can be cancelled meanwhile. */
 export function heldUntil(released: Promise<void>, exposed: ExposedFunction): ExposedFunction {
   const call: AnyFunction =

@@ -6,6 +6,9 @@
  * in docs/operations/upgrading.md.
  */
 export const KNOWN_FAILURES: Readonly<Record<string, readonly string[]>> = {
+  'An `onExit` handler that is cut off fails its nursery.': [
+    'a hanging onExit handler does not keep an actor from ending',
+  ],
   'The former name `host` is `hostingRoot`.': [
     'of a host moves its actors under',
     "of a pool's worker or its host replaces the worker",

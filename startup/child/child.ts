@@ -63,7 +63,7 @@ const parent = openParentChannel({
     else if (message.type === 'prepare') void prepare(message)
     else if (message.type === 'environment') applyEnvironment(message)
     else if (message.type === 'access') admit(message)
-    else if (message.type === 'cancel') void end(toCancelled(message), message.cause)
+    else if (message.type === 'cancel') void end(toCancelled(message), message.cause, message.finishMs)
     else if (message.type === 'obeySignal') void obeySigterm()
     else if (message.type === 'graceOver') stopDeferringSigterm()
     else void requests?.handle(message)
@@ -122,6 +122,7 @@ async function boot(message: BootMessage): Promise<void> {
       secrets,
       network: { listen: 'near' },
       identity,
+      tellParent: async (reply) => await parent.send(reply),
       ...prepared,
       // For a cold process, the parent's answer is stale by the time it has started.
       answer: prepared && message.answer,
@@ -176,18 +177,21 @@ function admit(message: AccessMessage): void {
 }
 
 /**
- * Stops the actor on request. Its tasks are cancelled, clean up and reply, and then the process exits.
+ * Stops the actor on request. Its tasks are cancelled, clean up and reply, and then the process exits. A second request
+ * ends the wait for its calls.
  *
  * @param entry the id of the history entry in which the parent recorded the request
+ * @param finishMs the time of an orderly end
  */
-async function end(reason: Cancelled, entry?: string): Promise<void> {
-  if (ending) return
+async function end(reason: Cancelled, entry?: string, finishMs = 0): Promise<void> {
+  if (ending) return crashed ? undefined : runtime?.scope.cancel(reason)
   ending = true
   if (entry !== undefined) runtime?.history?.recordedAs(reason, entry)
   requests?.flush()
   // Callers must see an orphan die like its parent, rather than receive a cancellation.
   if (hasWhyCode(reason, 'orphaned')) runtime?.rpc.silence(because(reason, runtime.options.parent?.id))
   await parent.send({ type: 'cancelled', ...toSentCancel(reason) })
+  await runtime?.drain.finish(reason, finishMs)
   if (runtime !== undefined) await stopWithExitStep(runtime, reason)
   if (!crashed) await parent.exit(0)
 }

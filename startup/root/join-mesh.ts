@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Actor } from '../../node/actor/current-actor.ts'
-import type { Cancelled } from '../../node/errors/errors.ts'
+import { Cancelled } from '../../node/errors/errors.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { MESH_OPTIONS, type MeshOptions } from './mesh-options.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -53,8 +53,10 @@ export interface JoinedMesh extends AsyncDisposable {
    */
   connect(join: string | readonly string[]): Promise<void>
   /**
-   * Stops the actor, after a drain if it has a `drainMs`. The process keeps running and may join again. Later calls wait
-   * for the first one.
+   * Ends the actor in order: its plain calls and `onExit` handlers have 10 s to finish. With a `drainMs` it drains first,
+   * and `drainMs: 0` cancels its calls at once. The process keeps running and may join again. Later calls wait too.
+   *
+   * @throws GreenroomError `CLEAN_UP_CUT_OFF` if the handlers have not finished in time
    */
   leave(): Promise<void>
   /**
@@ -96,9 +98,11 @@ export async function joinMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
   scope.onCancel((reason) => queueMicrotask(() => left.resolve(stop(runtime, reason))))
   const leave = async (): Promise<void> => {
     joinedActors.delete(actor)
-    await (runtime.drain.isWanted ? runtime.drain.run() : runtime.drain.flush())
-    await runtime.stop('the service left the mesh')
+    const reason = new Cancelled(actor.name, 'the service left the mesh')
+    await (runtime.drain.isWanted ? runtime.drain.run() : runtime.drain.finish(reason))
+    await runtime.stop(reason)
     await left.promise
+    runtime.assertCleanedUp()
   }
   const connect = async (join: unknown): Promise<void> => {
     const { connectMesh } = await import('../../features/joining/connect-mesh.ts')

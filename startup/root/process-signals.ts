@@ -104,6 +104,7 @@ export class ProcessSignals {
     if (signal === 'SIGTERM' && this.#runtime?.drain.isWanted === true) {
       drainEnd = performance.now() + this.#runtime.drain.limitMs
       await drainUnderWatchdog(this.#runtime)
+      drainEnd = Math.max(drainEnd, performance.now() + this.#runtime.drain.finishMs)
     }
     // On a loaded machine the final clean-up needs the time that the drain has left, and a resident root has no other
     // way to extend it. A main function that ignores its cancel does not get that time.

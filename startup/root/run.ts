@@ -24,7 +24,8 @@ export interface RunOptions extends MeshOptions {
 export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: option.signal }
 
 /**
- * Makes this process a root actor, runs a function in it, and then stops the actor and its descendants.
+ * Makes this process a root actor, runs a function in it, and then stops the actor and its descendants. If the
+ * function has returned, their plain calls and `onExit` handlers first have 10 s to finish.
  *
  * Cancelling an enclosing scope cancels it. Without a mesh name the mesh is private: it has a fresh secret, stays on
  * this machine and stores nothing unless `history` is on.
@@ -37,7 +38,8 @@ export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: o
  * @returns the function's value, after every child process has exited
  * @throws whatever the function throws
  * @throws InvalidArgument when an option is invalid
- * @throws GreenroomError `ALREADY_RUNNING` while this process is an actor
+ * @throws GreenroomError `ALREADY_RUNNING` while this process is an actor; `CLEAN_UP_CUT_OFF` if its `onExit` handlers have
+ *   not finished in time
  * @example
  * ```ts
  * if (import.meta.main) await run(async () => console.log(currentActor().name), { name: 'director' })
@@ -86,16 +88,22 @@ export async function runChecked<T>(
       unlink()
     }
   } finally {
-    // A main function with its own SIGTERM handler may return during the drain.
-    if (runtime?.drain.hasBegun === true) await runtime.drain.run()
-    else if (thrown === undefined) await runtime?.drain.flush()
-    const cause = thrown === undefined ? undefined : asCause(thrown)
-    await runtime?.stop(because(new Cancelled(runtime.actor.name, 'main() has ended'), cause))
+    if (runtime !== undefined) await stop(runtime, thrown)
     disown()
     await signals.release(thrown)
     // Node reports the stop's unhandled rejections only after a turn, for which the release has waited.
     unlisten()
+    if (thrown === undefined) runtime?.assertCleanedUp()
   }
+}
+
+async function stop(runtime: ActorRuntime, thrown: unknown): Promise<void> {
+  const cause = thrown === undefined ? undefined : asCause(thrown)
+  const reason = because(new Cancelled(runtime.actor.name, 'main() has ended'), cause)
+  // A main function with its own SIGTERM handler may return during the drain.
+  if (runtime.drain.hasBegun) await runtime.drain.run()
+  else if (thrown === undefined) await runtime.drain.finish(reason)
+  await runtime.stop(reason)
 }
 
 async function start(options: Checked<RunOptions>, isResident: boolean, scope: CancelScope): Promise<ActorRuntime> {

@@ -1,5 +1,5 @@
 import type { Discovery } from '../../discovery/shell/discovery.ts'
-import { EXIT_HANDLERS_MS, type ExitHandlers } from '../../node/actor/exit-handlers.ts'
+import type { ExitHandlers } from '../../node/actor/exit-handlers.ts'
 import { warnOfSlowness } from '../../node/actor/log.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { outerRelay, relayAddress } from '../../node/network/connections/multiaddrs.ts'
@@ -7,6 +7,7 @@ import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { PatternRegistry } from '../../telemetry/pattern-stats.ts'
 import { Carriers } from '../../nursery/process/carriers.ts'
 import { Children } from '../../nursery/process/children.ts'
+import { finishMsOf } from '../../nursery/process/orderly-end.ts'
 import type { ActorRuntime, LiveNursery } from '../../nursery/runtime/actor-runtime.ts'
 import type { Boot, Calls, LocalActor } from './boot-stages.ts'
 import type { CancelRequests } from '../../nursery/runtime/cancel-requests.ts'
@@ -112,6 +113,9 @@ export function createRuntime(
         stopping ??= stopRuntime(runtime, why, { nurseries, cancels, exits, teardown })
         return stopping
       }),
+    assertCleanedUp() {
+      if (exits.cutOff !== undefined) throw exits.cutOff
+    },
   }
   setFeatures(runtime, FEATURES)
   for (const hook of hooks) hook.attach?.(runtime)
@@ -131,41 +135,65 @@ async function stopRuntime(
   why: string | Cancelled,
   { nurseries, cancels, exits, teardown }: StopState,
 ): Promise<void> {
-  const { options, scope, discovery, rpc } = runtime
+  const { options, scope, discovery, rpc, drain } = runtime
   const begun = runningTime() - heldMs(SHUTDOWN)
   scope.cancel(why)
   // A nursery that outlived a timer of an entity has lost its link to this scope. A shielded one has another top.
   for (const nursery of nurseries.keys()) if (nursery.scope.top === scope) nursery.scope.cancel(scope.reason)
+  const isOrderly = finishMsOf(scope.reason) > 0
+  if (drain.finishMs > 0) await options.tellParent?.({ type: 'needsTime', ms: drain.finishMs })
   await cancels.audited
   discovery.leave()
   // Shutdown escalation bounds this wait.
   await Promise.all(nurseries.values())
   await debugHooks?.untilResumed()
   // Calls and claimed work finish first, because they may use resources that the exit handlers release.
-  const { graceMs = STOP_TIMEOUT_MS } = options
+  const graceMs = options.graceMs || STOP_TIMEOUT_MS
   const releaseMs = Math.min(RELEASE_MS, graceMs / 4)
   await holdableWait(
     graceMs - releaseMs,
     Promise.all([rpc.idle(), ...discovery.claimedWork.values().map(({ ended }) => ended)]),
   )
-  warnOfCutOff(runtime, graceMs)
-  const leftMs = (): number => (options.graceMs ?? Infinity) - (runningTime() - heldMs(SHUTDOWN) - begun)
-  await exits.run(Math.max(releaseMs, Math.min(EXIT_HANDLERS_MS, leftMs())))
+  const duties = warnOfCutOff(runtime, graceMs)
+  // No parent kills a root, so each of its steps gets a whole period.
+  const usedMs = (): number => (options.graceMs === undefined ? 0 : runningTime() - heldMs(SHUTDOWN) - begun)
+  const leftMs = (): number => Math.max(graceMs - usedMs(), finishMsOf(scope.reason), drain.finishMs)
+  await runExitHandlers(runtime, exits, Math.max(releaseMs, leftMs()), isOrderly ? duties : undefined)
+  await holdableWait(Math.min(STOP_TIMEOUT_MS, leftMs()), drain.flush())
   // Clean-up code may have left new nurseries open. Their children get the usual time.
   for (const late of nurseries.keys()) late.scope.cancel(scope.reason)
   await holdableWait(2 * graceMs, Promise.all(nurseries.values()))
-  const spareMs = Math.min(leftMs(), msUntilStopDeadline()) / 2
+  const spareMs = Math.min(options.graceMs === undefined ? Infinity : graceMs - usedMs(), msUntilStopDeadline()) / 2
   await Promise.all([discovery.releaseClaims(Math.min(CONFIRM_RELEASE_MS, spareMs)), discovery.untilLeft(spareMs)])
   await runtime.history?.flush()
   // A busy parent needs time to read the last replies. Its shutdown escalation bounds this wait.
-  await holdableWait(graceMs, rpc.close(options.graceMs))
+  await holdableWait(graceMs, rpc.close(options.graceMs || undefined))
   await teardown.run()
 }
 
-function warnOfCutOff(runtime: ActorRuntime, graceMs: number): void {
+/**
+ * Tells the parent before and after, so that it knows of a cut even if it has to kill this actor.
+ *
+ * @param duties names other work that was cut off, and that must fail the nursery
+ */
+async function runExitHandlers(
+  { options }: ActorRuntime,
+  exits: ExitHandlers,
+  ms: number,
+  duties?: string,
+): Promise<void> {
+  const handlers = 'its onExit handlers'
+  if (!exits.isEmpty) await options.tellParent?.({ type: 'cleanUp', unfinished: handlers, isOver: false })
+  await exits.run(ms)
+  await options.tellParent?.({ type: 'cleanUp', unfinished: exits.cutOff ? handlers : duties, isOver: true })
+}
+
+/** Returns a list of the work that it has warned of. */
+function warnOfCutOff(runtime: ActorRuntime, graceMs: number): string | undefined {
   const cut = unfinishedDuties(runtime)
-  if (cut.length === 0) return
+  if (cut.length === 0) return undefined
   const cure = '. Its name passes on when its lease has run out: to wait for the work, run it in a nursery'
   const ofClaims = runtime.discovery.claimedWork.size > 0 ? cure : ''
   warnOfSlowness('nursery', `the grace period of ${graceMs} ms is over; cut off: ${listWork(cut)}${ofClaims}`)
+  return listWork(cut)
 }

@@ -18,7 +18,7 @@ function recording(name: string, steps: Set<string>, running: Task[] = []): Drai
       callers: () => [],
       refuse: () => void steps.add(`${name} refuses`),
     },
-    outbox: { label: `flushing ${name}`, exitMs: 1_000, flush: async () => void steps.add(`${name} flushes`) },
+    outbox: { label: `flushing ${name}`, flush: async () => void steps.add(`${name} flushes`) },
   }
 }
 

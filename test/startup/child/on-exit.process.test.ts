@@ -47,17 +47,18 @@ test('an onExit handler can call other actors', async () => {
   expect(released()).toContain('root was told')
 })
 
-test('a hanging onExit handler does not keep an actor from ending', async () => {
+test('a hanging onExit handler does not keep a cancelled actor from ending, and fails its nursery', async () => {
   await using _mesh = await joinMesh({ name: 'root', logLevel: 'silent' })
   const started = performance.now()
-  await openNursery(
+  const ended = openNursery(
     async (nursery) => {
       const portal = await nursery.startActor('holder', { modules: [holding] })
       await portal.run(holdForEver)
       nursery.cancel()
     },
-    { graceMs: 300 },
+    { graceMs: deadline(300) },
   )
+  await expect(ended).rejects.toMatchObject({ code: 'ACTOR_DIED', message: expect.stringContaining('onExit') })
   expect(performance.now() - started).toBeLessThan(deadline(4_000))
 })
 
@@ -76,7 +77,6 @@ test('a root runs its onExit handlers after its tasks and its main function', as
   expect(log).toEqual(['task', 'main', 'released'])
 })
 
-// The handlers have only a second, in which a busy machine cannot start a thread. A test mesh needs none.
 test('an actor can start and call another in onExit', async () => {
   let wasHelped = false
   await using mesh = await openTestMesh()
