@@ -12,7 +12,7 @@ interface RunName {
   readonly key: string
 }
 
-/** The argument of a routed read or list. A gateway with a `showError` adds its tag, which asks for `ViewChoices`. */
+/** The argument of a routed read or list. A user's gateway adds its tag, which asks for `ViewChoices`. */
 export function routed(request: unknown, scope: CancelScope): unknown[] {
   const screen = errorScreenOf(scope)
   return screen === undefined ? [request] : [request, screen.tag]
@@ -28,11 +28,13 @@ export function choosingViews(screen: ErrorScreen | undefined, run: RunName, onV
   if (screen === undefined) return onValue
   const start = startOfChoices(screen.tag)
   let last: Uint8Array | undefined
+  let hadChoices = false
   return (received) => {
     const hasChoices = Buffer.compare(received.subarray(0, start.length), start) === 0
     const view = hasChoices ? choose(screen, run, decode(received) as ViewChoices) : received
+    hadChoices ||= hasChoices
     // A repeated view would reveal a change that it hides.
-    if (last === undefined || Buffer.compare(view, last) !== 0) onValue(view)
+    if (!hadChoices || last === undefined || Buffer.compare(view, last) !== 0) onValue(view)
     last = view
   }
 }

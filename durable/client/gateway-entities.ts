@@ -15,7 +15,7 @@ import {
 import { readOptions } from '../../node/input/read-options.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { actingUser, errorScreenOf } from '../../rpc/access/users.ts'
+import { errorScreenOf } from '../../rpc/access/users.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import type { CallScope } from '../../rpc/caller/call-scope.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
@@ -27,7 +27,7 @@ import { StoreFailed } from '../store/store.ts'
 import { chooseView, choosingViews } from './choose-view.ts'
 import type { EntityClient } from './client.ts'
 
-/** The messages of these errors name the database, or keys and counts that the user may not know. */
+/** The messages of these errors name the database, or keys and counts that a page may not know. */
 const PRIVATE_ERRORS: ReadonlySet<string> = new Set([
   'STORE_FAILED',
   'STORE_MISMATCH',
@@ -140,8 +140,7 @@ export class GatewayEntities implements GuestEntities {
       (one) => error instanceof one,
     )
     if (isPassedOn || code === 'NO_MEMBER' || code === 'OUT_OF_ORDER') return error
-    const isPrivate = PRIVATE_ERRORS.has(code) && actingUser(currentScope()) !== undefined
-    const cause = isPrivate ? withoutDetails(error as GreenroomError) : error
+    const cause = PRIVATE_ERRORS.has(code) ? withoutDetails(error as GreenroomError) : error
     return new RemoteActorError(this.#runtime.self, [], aboutRequest(cause), '')
   }
 }

@@ -47,7 +47,7 @@ interface StateFormat {
 
 /** How the rows of runs differ from those of entities. */
 interface RunRows extends StateFormat {
-  /** For a gateway with a `showError`. It takes a state as callers see it, and returns undefined if that has no error. */
+  /** For a gateway's choice of a view. It takes a state as callers see it, and returns undefined if that has no error. */
   readonly viewChoices: (shown: unknown, user: string, tag: string) => ViewChoices | undefined
   /** The initial state, packed once. A start needs no copy of it either, because `initial` always returns a new object. */
   readonly packedInitial: string

@@ -53,7 +53,7 @@ export interface RunState<Result = unknown> {
     readonly started?: number
     readonly until?: Date
     readonly error?: string
-    /** Set if that error is from a package or from Node. A user then gets its text only if `showError` allows it. */
+    /** Set if that error is not meant for pages. A user then gets its text only if `showError` allows it. */
     readonly isUnforeseen?: true
   }
   /** Set from a cancel until the end of its clean-up. */
@@ -66,6 +66,8 @@ export interface RunState<Result = unknown> {
   readonly result?: Result
   /** What it has thrown, when it has `failed` or is `cancelled`. JSON shows an `Error` as `{}`, so send its `message`. */
   readonly error?: unknown
+  /** Set if `error` is no `Error`. */
+  readonly threwValue?: true
 }
 
 /** The fields by which runs can be found. An index serves `status` with `startedAt`. */

@@ -1,4 +1,4 @@
-// How a gateway's `showError` decides the errors of runs. `view` runs at the replica, and may copy an error's text anywhere.
+// How a gateway decides which errors of runs a user sees. `view` runs at the replica, and may copy an error's text anywhere.
 // So the replica makes a view for each way to hide the error, and the gateway sends one of them to the page.
 import { encode } from '../../rpc/codec/codec.ts'
 

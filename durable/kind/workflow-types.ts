@@ -63,9 +63,8 @@ export interface WorkflowOptions<
   /**
    * Returns what a user sees in a read, a watch or a list. Keep `status` in it. Default: the whole state.
    *
-   * A user sees what the run shows, its result and your own errors, unless this hides them. The errors of packages and of Node are
-   * hidden before it gets them. With `showError`, it is called with the error both whole and hidden, and the page gets the result
-   * that `showError` allows.
+   * A user sees what the run shows, its result and the errors that are meant for pages, unless this hides them. It may be called
+   * with an error both whole and hidden, and the page gets only the result that it may see.
    */
   readonly view?: ((state: RunState<Result>, user: string) => unknown) | undefined
 }

@@ -14,7 +14,7 @@ export interface UserRequest {
   readonly name: string
   readonly user: string
   readonly args?: readonly unknown[]
-  /** Set if the gateway has a `showError`, and wants to choose among the views of a run. */
+  /** Set if the gateway wants to choose among the views of a run. */
   readonly choicesTag?: string | undefined
 }
 

@@ -11,11 +11,10 @@ export interface GuestAccess {
   readonly quota: GuestQuota
   /** Undefined for an invitation. */
   readonly user?: string
+  readonly showError?: ((error: Error) => boolean | undefined) | undefined
   allows(need: Need): boolean
   /** @throws NotGranted */
   require(need: Need, guest: ActorRef): void
-  /** Returns the error of a request as a user may see it. An invitation has none. */
-  screenFailure?(error: unknown, functionId: string): unknown
   // A login has none of the following. It ends with its connection, and leaves nothing in the history.
   /** @throws NotGranted */
   throwIfEnded?(): void

@@ -18,6 +18,7 @@ import {
   screenRequest,
   TOPICS,
 } from './plan-request.ts'
+import { screenFailure } from './screen-errors.ts'
 
 /** Fits the longest function id and the longest escaped actor name. */
 const MAX_ROUTED_ID = 2_048
@@ -75,7 +76,7 @@ export class GuestFunctions extends Builtins {
     try {
       const { refilled } = this.#session.account.quota.bytes
       if (refilled !== undefined) await untilCancelled(task, refilled)
-      return offHeap(await plan.run(args))
+      return offHeap(this.#session, request.functionId, await plan.run(args))
     } catch (error) {
       throw this.#explain(task, request, error)
     } finally {
@@ -139,12 +140,14 @@ export class GuestFunctions extends Builtins {
   }
 
   #explain(task: Task, { functionId }: GuestRequest, error: unknown): unknown {
-    const { account } = this.#session
+    const { account, runtime } = this.#session
     account.throwIfEnded?.()
     // The guest's services may then try another member.
     if (wasRefused(error)) task.started = false
-    const explained = explainFailure(error)
-    return account.screenFailure?.(explained, functionId) ?? explained
+    // The other built-ins have rights of their own for what they show.
+    return runtime.rpc.builtins.runsUserCode(functionId)
+      ? screenFailure(account, functionId, error)
+      : explainFailure(error)
   }
 }
 

@@ -7,9 +7,9 @@ import { CallScope } from '../../rpc/caller/call-scope.ts'
 import { encodeFailure } from '../../rpc/codec/error-codec.ts'
 import { FrameReader } from '../../rpc/wire/frame-reader.ts'
 import type { Wire } from '../../rpc/wire/wire.ts'
-import { explainFailure } from './explain-failure.ts'
 import { guestEntities } from './guest-entities.ts'
 import type { GuestSession } from './plan-request.ts'
+import { screenFailure, screenValue } from './screen-errors.ts'
 import { type Outgoing, WatchOutbox } from './watch-outbox.ts'
 
 /** Heap bytes of a request, which has a function's id and a key. */
@@ -17,6 +17,8 @@ const MAX_REQUEST_BYTES = 16 * 1024
 const WATCH_ID = /^[\w.-]{1,64}#\$(?:watch|presence)$/
 /** Shared, because a stack for each would be most of the cost of closing a watch. */
 const WATCH_ENDED = new Cancelled('the gateway', 'the watch has ended')
+/** A value that many watches share is screened once for all pages that see the same errors. */
+const screened = new WeakMap<Uint8Array, Map<unknown, Uint8Array>>()
 
 interface Watch extends Outgoing {
   readonly functionId: string
@@ -126,16 +128,17 @@ export class GuestWatches {
   /** @param commits the page's own commits before the request began */
   #onValue(watch: Watch, bytes: Uint8Array, commits: number): void {
     if (watch.state !== 'following') watch.untoldCommits = commits
-    this.#outbox.put(watch, bytes)
+    const { account } = this.#session
+    const forms = screened.getOrInsertComputed(bytes, () => new Map())
+    const screen = (): Uint8Array => screenValue(account, watch.functionId, bytes)
+    this.#outbox.put(watch, forms.getOrInsertComputed(account.showError ?? account.allows('logs'), screen))
     if (watch.state === 'outdated') this.#request(watch)
     else watch.state = 'following'
   }
 
   #sendEnd(watch: Watch, error: unknown): void {
     const { account, gateway } = this.#session
-    const explained = explainFailure(error)
-    const shown = account.screenFailure?.(explained, watch.functionId) ?? explained
-    this.#outbox.put(watch, encodeFailure(shown, gateway, false))
+    this.#outbox.put(watch, encodeFailure(screenFailure(account, watch.functionId, error), gateway, false))
   }
 
   #close(id: number): void {

@@ -23,6 +23,7 @@ import { readReason } from '../../nursery/runtime/requester.ts'
 import type { GuestAccess } from './guest-access.ts'
 import { guestEntities } from './guest-entities.ts'
 import type { GuestView } from './guest-view.ts'
+import { screenValue } from './screen-errors.ts'
 import type { Upstream, Upstreams } from './upstream.ts'
 
 /** One admitted connection. */
@@ -134,12 +135,13 @@ function isForEntity({ discovery }: ActorRuntime, { functionId, to }: GuestReque
 }
 
 /** The gateway chooses the member for a user, whichever the page has named. */
-function entityCall({ runtime, account }: GuestSession, { functionId, kind }: GuestRequest): Plan['run'] {
+function entityCall(session: GuestSession, { functionId, kind }: GuestRequest): Plan['run'] {
+  const { runtime, account } = session
   const load = guestEntities.of(runtime)!
   if (kind === 'value') return async (args) => await (await load()).call(functionId, args)
   if (kind === 'stream' && functionId.endsWith('#$follow'))
     return async function* (args) {
-      yield* offHeapItems((await load()).followRun(functionId, args))
+      yield* offHeapItems(session, functionId, (await load()).followRun(functionId, args))
     }
   if (kind !== 'stream' || !functionId.endsWith('#$list'))
     throw new InvalidArgument(`a user cannot open ${functionId} as a ${kind}: use mesh.entity(kind, key)`)
@@ -147,7 +149,7 @@ function entityCall({ runtime, account }: GuestSession, { functionId, kind }: Gu
     const { lists } = account.quota
     await lists.acquire(currentScope())
     try {
-      yield* offHeapItems((await load()).list(functionId, args))
+      yield* offHeapItems(session, functionId, (await load()).list(functionId, args))
     } finally {
       lists.release()
     }
@@ -236,15 +238,19 @@ function forwarded(session: GuestSession, { functionId, kind }: GuestRequest, up
     case USE_SERVICE.id:
       return ofKind(kind, 'value', () => upstream.useService())
     default:
-      return plainCall(portal, functionId, kind)
+      return plainCall(session, portal, functionId, kind)
   }
 }
 
-function plainCall(portal: Portal, functionId: string, kind: CallKind): Plan['run'] {
+function plainCall(session: GuestSession, portal: Portal, functionId: string, kind: CallKind): Plan['run'] {
+  const outward = (items: AsyncIterable<unknown>): AsyncIterable<unknown> => offHeapItems(session, functionId, items)
   if (kind === 'context')
-    return async ([context, ...args]) =>
-      await forwardContext(context as Context, await portal[OPEN_CONTEXT](functionId, args), offHeapItems)
-  if (kind === 'stream') return (args) => offHeapItems(portal.stream(functionId, ...args))
+    return async ([context, ...args]) => {
+      const served = context as Context
+      const started = (value: unknown): void => served.started(decode(encodeScreened(session, functionId, value)))
+      return await forwardContext({ ...served, started }, await portal[OPEN_CONTEXT](functionId, args), outward)
+    }
+  if (kind === 'stream') return (args) => outward(portal.stream(functionId, ...args))
   return (args) => portal[CALL_BY_ID](functionId, args)
 }
 
@@ -255,17 +261,26 @@ function ofKind(asked: CallKind, kind: CallKind, run: Plan['run']): Plan['run'] 
 
 // A guest may never read its results and items. They wait encoded, outside the gateway's heap.
 
-/** Encodes a value, unless it takes little heap as it is. */
-export function offHeap(value: unknown): unknown {
+/** Encodes a value and screens its errors, unless it takes little heap as it is. */
+export function offHeap(session: GuestSession, functionId: string, value: unknown): unknown {
   const isHeavy =
     typeof value === 'string'
       ? value.length > SMALL_VALUE_BYTES
       : typeof value === 'object' && value !== null && !ArrayBuffer.isView(value)
-  return isHeavy ? new Encoded(encode(transferable(value, 'a forwarded value'))) : value
+  return isHeavy ? new Encoded(encodeScreened(session, functionId, value)) : value
+}
+
+function encodeScreened({ runtime, account }: GuestSession, functionId: string, value: unknown): Uint8Array {
+  const bytes = encode(transferable(value, 'a forwarded value'))
+  return runtime.rpc.builtins.runsUserCode(functionId) ? screenValue(account, functionId, bytes) : bytes
 }
 
 /** Applies {@link offHeap} to each item. A generator would keep the decoded item while it is suspended. */
-function offHeapItems(items: AsyncIterable<unknown>): AsyncIterableIterator<unknown> {
+function offHeapItems(
+  session: GuestSession,
+  functionId: string,
+  items: AsyncIterable<unknown>,
+): AsyncIterableIterator<unknown> {
   const source = items[Symbol.asyncIterator]()
   const leave = async (): Promise<IteratorResult<unknown>> =>
     (await source.return?.()) ?? { done: true, value: undefined }
@@ -273,7 +288,7 @@ function offHeapItems(items: AsyncIterable<unknown>): AsyncIterableIterator<unkn
     next: async () => {
       const item = await source.next()
       try {
-        return item.done === true ? item : { done: false, value: offHeap(item.value) }
+        return item.done === true ? item : { done: false, value: offHeap(session, functionId, item.value) }
       } catch (error) {
         await leave()
         throw error

@@ -14,7 +14,6 @@ import { userType } from '../../rpc/access/users.ts'
 import type { GuestAccess } from '../gateway/guest-access.ts'
 import type { GuestQuota } from '../gateway/guest-quota.ts'
 import type { PageSettings } from './page-options.ts'
-import { screenFailure } from './screen-failure.ts'
 
 /** The time for one call of `authenticate`. @limit Internal */
 const AUTHENTICATE_MS = 10_000
@@ -56,14 +55,14 @@ export class LoginAccess implements GuestAccess {
   readonly can: readonly Right[]
   readonly expires = Infinity
   readonly quota: GuestQuota
+  readonly showError: PageSettings['showError']
   readonly #principal: Principal
-  readonly #showError: PageSettings['showError']
 
   constructor({ user, can }: Login, quota: GuestQuota, showError: PageSettings['showError']) {
     this.user = user
     this.can = can
     this.quota = quota
-    this.#showError = showError
+    this.showError = showError
     this.#principal = { role: 'guest', permits: [{ id: '', can, expires: Infinity }] }
   }
 
@@ -74,10 +73,6 @@ export class LoginAccess implements GuestAccess {
   require(need: Need): void {
     if (!this.allows(need))
       throw refusal(need, { allowed: false }, () => "add it to the 'can' that authenticate returns")
-  }
-
-  screenFailure(error: unknown, functionId: string): unknown {
-    return screenFailure(error, { functionId, user: this.user, source: this.quota }, this.#showError)
   }
 }
 

@@ -53,24 +53,15 @@ export interface AcceptPagesOptions {
     request: IncomingMessage,
   ) => PageLogin | undefined | null | Promise<PageLogin | undefined | null>
   /**
-   * Decides whether a page gets an error that a function or a run has thrown. It is asked about each `cause` too, and must be
-   * synchronous. It gets a thrown value that is no `Error` as the `cause` of one.
-   * `false` replaces the error with one of the code `INTERNAL_ERROR`, and logs it under that one's `id`.
-   * `undefined` keeps the default. **A bundled server needs it,** because its packages look like your own code. Default: an
-   * error of your own code is shown, and one of a package or of Node is not.
+   * Decides whether a page gets an error, thrown or inside a value. It is asked about each `cause` too, and must be
+   * synchronous. It gets a thrown value that is no `Error` as the `cause` of one. `false` replaces the error with one of the
+   * code `INTERNAL_ERROR`, and logs it under that one's `id`. `undefined` keeps the default. Default: only errors with
+   * `expose: true`, and those of a registered class, are shown.
    *
-   * - An error is yours if the top line of its stack is outside `node_modules` and Node. So a `TypeError` in your code
-   *   is shown, and logged. A failed `assert` and zod's errors are hidden all the same. A package can remove its own
-   *   lines from a stack. A server that is itself installed under `node_modules` needs `showError`.
-   * - To show a package's error, catch it and throw your own, with only what the user may know.
-   * - A thrown value that is no `Error` is shown, unless it is an object with a `message`.
-   * - If your error has a hidden `cause` and quotes its message, it is hidden too. Without that `cause`, greenroom
-   *   cannot know.
-   * - greenroom's errors about the request, such as `NotGranted`, a timeout or an invalid argument, are always shown.
+   * - greenroom's errors about the request, such as `NotGranted`, a timeout or a refused argument, are always shown.
+   * - An error that quotes the message of a hidden `cause` is hidden too.
    * - For a run, it decides the state's `error` and `waitingFor.error`, also as `view` gets them. If it hides one cause, the
-   *   others may be hidden too. `waitingFor.error` is hidden if any cause is, or if the error has over 2 KB. It is not
-   *   asked about errors that a run returns or shows.
-   * - Invited guests get every error whole.
+   *   others may be hidden too. `waitingFor.error` is hidden if any cause is, or if the error has over 2 KB.
    */
   readonly showError?: ((error: Error) => boolean | undefined) | undefined
   /**
@@ -102,15 +93,12 @@ export interface AcceptedPages extends AsyncDisposable {
 
 export type PageSettings = { readonly [Name in keyof AcceptPagesOptions]-?: NonNullable<AcceptPagesOptions[Name]> }
 
-/** The `showError` of a service that has none. */
-export function keepDefault(): undefined {}
-
 /** @throws InvalidArgument */
 export function readPageOptions(given: AcceptPagesOptions): PageSettings {
   const {
     path = '/mesh',
     authenticate,
-    showError = keepDefault,
+    showError = (): undefined => {},
     origins = [],
     maxConnections = USER_CONNECTIONS,
     maxCalls = USER_CALLS,

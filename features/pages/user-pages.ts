@@ -11,11 +11,11 @@ import { GuestQuota, type QuotaLimits } from '../gateway/guest-quota.ts'
 import { GuestView } from '../gateway/guest-view.ts'
 import { MAX_GATEWAY_CONNECTIONS } from '../gateway/limits.ts'
 import type { GuestSession } from '../gateway/plan-request.ts'
+import { errorScreen } from '../gateway/screen-errors.ts'
 import { Upstreams } from '../gateway/upstream.ts'
 import { InputTurns } from './input-turns.ts'
 import { type Login, LoginAccess } from './login.ts'
 import type { PageSettings } from './page-options.ts'
-import { errorScreen } from './screen-failure.ts'
 import { PageSocket } from './page-socket.ts'
 import { UserPage } from './user-page.ts'
 
@@ -96,7 +96,7 @@ export class UserPages {
     return {
       runtime,
       // All that the page asks for runs in this scope, so no call can leave without its user.
-      scope: new UserScope(runtime.scope, login.user, errorScreen(this.#settings.showError, quota)),
+      scope: new UserScope(runtime.scope, login.user, errorScreen(account)),
       gateway: USERS_GATEWAY,
       guest: { name: quota.id, id: quota.id },
       account,

@@ -67,6 +67,8 @@ for (const [id, Class] of OWN_CLASSES) add(Class, id)
  * Both actors must register the class under the same id, usually in the module that defines it. An instance is rebuilt
  * from its own properties, without running the constructor.
  *
+ * Pages and guests get the errors of a registered class and its subclasses too, except those with `expose: false`.
+ *
  * A module that is loaded twice has two copies of its classes, and `instanceof` works across them. Classes count as
  * copies if they share an explicit id or, without one, have the same name, ancestors and source text.
  *
@@ -112,6 +114,11 @@ export function registerError(Class: ErrorClass, id?: string): void {
 /** The class of an id, if any; ids come from peers, so this is a look-up and never an evaluation. */
 export function errorClass(id: string): ErrorClass | undefined {
   return builtIn(id) ?? OWN_CLASSES.get(id) ?? copies.get(id)?.[0]
+}
+
+/** Whether the program has registered an error's class, or an ancestor of it. */
+export function isRegistered(error: object): boolean {
+  return copies.entries().some(([id, all]) => !id.startsWith(OWN) && all.some((Class) => error instanceof Class))
 }
 
 /** The id to send for a class: its registered id, or else its name unless that is reserved. */

@@ -1,17 +1,26 @@
-// Tells the errors that a user may see from those that nobody has foreseen. Only the actor that throws an error has its
-// stack, so the answer travels with the error.
+// Tells the errors that are meant for pages and guests from all others. Only the actor that throws an error is sure to
+// have its class, so the answer travels with the error.
 import { randomBytes } from 'node:crypto'
-import { fileURLToPath } from 'node:url'
+import { isRegistered } from './error-classes.ts'
 import { GreenroomError } from './errors.ts'
-import { isError } from './is-error.ts'
-import { isInPackage } from './stack-place.ts'
+import { isObject } from './is-error.ts'
 
 /**
- * - `app`: the application's own code has thrown it.
+ * - `app`: it has `expose: true`, or its class is registered.
  * - `request`: greenroom says what has become of a request, and tells nothing of the data.
- * - `unforeseen`: it is from a package, from Node, or from greenroom about anything else.
+ * - `unforeseen`: any other.
  */
 export type ErrorSource = 'app' | 'request' | 'unforeseen'
+
+export interface SentSource {
+  source?: ErrorSource
+  /** Confirms `app`, which the last release has guessed from the stack. */
+  isMarked?: true
+  /** Its {@link privateFields}. */
+  hides?: string[]
+  /** Set once it has been logged. */
+  id?: string
+}
 
 const REQUEST_CODES: ReadonlySet<string> = new Set([
   'CANCELLED',
@@ -19,6 +28,7 @@ const REQUEST_CODES: ReadonlySet<string> = new Set([
   'DEADLINE_EXCEEDED',
   'DRAINING',
   'ERASED',
+  'INTERNAL_ERROR',
   'LAGGED',
   'LIMIT_EXCEEDED',
   'NO_MEMBER',
@@ -28,25 +38,38 @@ const REQUEST_CODES: ReadonlySet<string> = new Set([
   'REMOTE_ACTOR_ERROR',
   'TASK_FAILED',
 ])
-/** Assertions and native code raise these with the application's line at the top of the stack. */
-const NATIVE_CODE = /^(?:ERR_(?:ASSERTION|SQLITE_|OSSL_|CRYPTO_|INVALID_ARG_|INVALID_URL)|SQLITE_)/
-/** So do these packages, which remove their own lines from the stack. */
-const PACKAGES_NAME = /^(?:\$?ZodError|AssertionError)$/
-const FRAME = '\n    at '
+/** Callers tell errors apart by these, so no `toJSON` hides them. */
+const ALWAYS_SHOWN = /^(?:name|message|code)$/
 const ID_BYTES = 6
 
-const sources = new WeakMap<Error, ErrorSource>()
+const sources = new WeakMap<object, ErrorSource>()
+const notedFields = new WeakMap<Error, readonly unknown[]>()
 const ids = new WeakMap<object, string>()
 let isSilent = false
 
 export function sourceOf(thrown: unknown): ErrorSource {
+  if (!isObject(thrown)) return 'unforeseen'
   try {
-    if (isError(thrown)) return sources.get(thrown) ?? classify(thrown, thrown.stack)
-    // Other values have no stack. Some database clients give their errors as plain objects.
-    return isObject(thrown) && 'message' in thrown ? 'unforeseen' : 'app'
+    const noted = sources.get(thrown)
+    if (noted === 'request' || (thrown instanceof GreenroomError && REQUEST_CODES.has(thrown.code))) return 'request'
+    if ('expose' in thrown) return thrown.expose === true ? 'app' : 'unforeseen'
+    return noted ?? (isRegistered(thrown) ? 'app' : 'unforeseen')
   } catch {
     // A getter or a proxy has thrown.
     return 'unforeseen'
+  }
+}
+
+/** The fields that an error's `toJSON` leaves out or changes. Members get them, but no page or guest does. */
+export function privateFields(error: Error): string[] {
+  const fields = Object.keys(error).filter((key) => !ALWAYS_SHOWN.test(key))
+  try {
+    if (!('toJSON' in error)) return fields.filter((key) => notedFields.get(error)?.includes(key))
+    const json = JSON.stringify(error)
+    return fields.filter((key) => !json.includes(JSON.stringify({ [key]: error[key as keyof Error] }).slice(1, -1)))
+  } catch {
+    // Nothing tells which fields it would have shown.
+    return fields
   }
 }
 
@@ -74,8 +97,15 @@ export function withoutSources<T>(encode: () => T): T {
 }
 
 /** The fields to send with an error. */
-export function describeSource(error: Error): { source?: ErrorSource; id?: string } {
-  return isSilent ? {} : { source: sourceOf(error), ...describeId(error) }
+export function describeSource(error: Error): SentSource {
+  if (isSilent) return {}
+  const [source, hides] = [sourceOf(error), privateFields(error)]
+  return {
+    source,
+    ...(source === 'app' && { isMarked: true }),
+    ...(hides.length > 0 && { hides }),
+    ...describeId(error),
+  }
 }
 
 /** The field to send with any thrown value. */
@@ -84,10 +114,11 @@ export function describeId(thrown: unknown): { id?: string } {
   return id === undefined ? {} : { id }
 }
 
-/** Reverses {@link describeSource}. Pages and some stored errors have neither field. @param stack empty if none was sent */
-export function noteSource(error: Error, { source, id }: Record<string, unknown>, stack: string): void {
-  const isKnown = source === 'app' || source === 'request' || source === 'unforeseen'
-  sources.set(error, isKnown ? source : guess(error, stack))
+/** Reverses {@link describeSource}. Pages and some stored errors have none of its fields. */
+export function noteSource(error: Error, { source, isMarked, hides, id }: Record<string, unknown>): void {
+  if (source === 'request' || source === 'unforeseen' || (source === 'app' && isMarked === true))
+    sources.set(error, source)
+  if (Array.isArray(hides)) notedFields.set(error, hides)
   noteId(error, id)
 }
 
@@ -95,40 +126,4 @@ export function noteSource(error: Error, { source, id }: Record<string, unknown>
 export function noteId<T>(thrown: T, id: unknown): T {
   if (isObject(thrown) && typeof id === 'string' && /^[0-9a-f]{1,32}$/.test(id)) ids.set(thrown, id)
   return thrown
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null
-}
-
-/** Without a stack, only an error that has nothing but a message passes for the application's. */
-function guess(error: Error, stack: string): ErrorSource {
-  return stack === '' && Object.keys(error).length === 0 ? 'app' : classify(error, stack)
-}
-
-function classify(error: Error, stack: unknown): ErrorSource {
-  if (error instanceof GreenroomError && REQUEST_CODES.has(error.code)) return 'request'
-  const frame = topFrame(error, stack)
-  if (frame === undefined || isInPackage(frame) || isNative(error) || PACKAGES_NAME.test(error.name))
-    return 'unforeseen'
-  return error instanceof GreenroomError && isInLibrary(frame) ? 'unforeseen' : 'app'
-}
-
-/** Undefined if it has no file, as in `JSON.parse`. */
-function topFrame({ message }: Error, stack: unknown): string | undefined {
-  // A message can quote a user's text, which must not pass for a frame.
-  if (typeof stack !== 'string' || String(message).includes(FRAME)) return undefined
-  const frame = stack.split(FRAME, 2)[1]?.split('\n', 1)[0]
-  return frame !== undefined && /:\d+\)?$/.test(frame) ? ` ${frame}` : undefined
-}
-
-function isNative(error: Error): boolean {
-  const { code } = error as { code?: unknown }
-  return error instanceof DOMException || 'syscall' in error || (typeof code === 'string' && NATIVE_CODE.test(code))
-}
-
-/** A linked copy of greenroom is outside `node_modules`. */
-function isInLibrary(frame: string): boolean {
-  const library = new URL('../..', import.meta.url)
-  return frame.includes(library.href) || frame.includes(fileURLToPath(library))
 }

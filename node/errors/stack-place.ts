@@ -1,7 +1,7 @@
 const FOREIGN = /[\\/]node_modules[\\/]|[( ]node:/
 
 /** Whether a line of a stack is in an installed package, or in Node. */
-export function isInPackage(frame: string): boolean {
+function isInPackage(frame: string): boolean {
   return FOREIGN.test(frame)
 }
 

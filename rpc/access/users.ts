@@ -12,7 +12,7 @@ const USER_PART = '#user='
 /** Spares the calls of other programs a look-up. */
 let hasUserScopes = false
 
-/** A gateway's `showError`, for the errors that come in the states of runs. */
+/** A gateway's decision on the errors that come in the states of runs. */
 export interface ErrorScreen {
   /** A random text that no user knows. Replicas mark the views to choose from with it. */
   readonly tag: string
@@ -39,7 +39,7 @@ export function actingUser(scope: CancelScope | undefined): string | undefined {
   return userScopeOf(scope)?.user
 }
 
-/** Undefined unless the scope is a user's, at a gateway that has a `showError`. */
+/** Undefined unless the scope is a user's, at a gateway. */
 export function errorScreenOf(scope: CancelScope): ErrorScreen | undefined {
   return userScopeOf(scope)?.screen
 }

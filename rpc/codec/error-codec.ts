@@ -1,5 +1,5 @@
 import { classId, type ErrorClass, errorClass } from '../../node/errors/error-classes.ts'
-import { describeId, describeSource, type ErrorSource, noteId, noteSource } from '../../node/errors/error-source.ts'
+import { describeId, describeSource, noteId, noteSource, type SentSource } from '../../node/errors/error-source.ts'
 import { type ActorRef, describeError, ProtocolError, RemoteActorError, showActor } from '../../node/errors/errors.ts'
 import { isError, isObject, thrownInOrder } from '../../node/errors/is-error.ts'
 import { ErrorValue, replaceErrors } from './error-value.ts'
@@ -21,7 +21,7 @@ export const MAX_ERROR_TEXT = 64 * 1024
 const MAX_BRIEF_TEXT = 4 * 1024
 const MAX_CLASS_CHAIN = 8
 
-interface EncodedError {
+interface EncodedError extends SentSource {
   /** Class names from the most derived one up to Error: the first that the receiver knows is rebuilt. */
   classes: string[]
   name: string
@@ -36,10 +36,6 @@ interface EncodedError {
   error?: EncodedThrown
   suppressed?: EncodedThrown
   props: Record<string, unknown>
-  /** Decides whether a user may see it. */
-  source?: ErrorSource
-  /** Set once it has been logged. */
-  id?: string
 }
 type EncodedThrown = { error: EncodedError } | { value: unknown; id?: string }
 
@@ -202,7 +198,7 @@ function decodeThrown(
   if (error.name !== name) define(error, 'name', name, false)
   const stack = text(encoded['stack'] ?? '')
   define(error, 'stack', stack === '' ? `${describeError(error)}\n    ${where}` : stack, false)
-  noteSource(error, encoded, stack)
+  noteSource(error, encoded)
   if ('cause' in encoded) define(error, 'cause', decodeThrown(encoded['cause'], depth + 1, budget, where), false)
   for (const part of SUPPRESSION)
     if (part in encoded) define(error, part, decodeThrown(encoded[part], depth + 1, budget, where), false)

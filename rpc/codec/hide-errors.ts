@@ -1,14 +1,15 @@
-// Keeps unforeseen errors from users. A database's error can quote another user's row, and an assertion a hidden value.
+// Keeps unforeseen errors from pages and guests. A database's error can quote another user's row, and an assertion a hidden value.
 import { warnWhole } from '../../node/actor/warn-rarely.ts'
-import { idOfError, sourceOf } from '../../node/errors/error-source.ts'
-import { GreenroomError } from '../../node/errors/errors.ts'
+import { idOfError, privateFields, sourceOf } from '../../node/errors/error-source.ts'
+import { describeError, GreenroomError } from '../../node/errors/errors.ts'
+import { isError } from '../../node/errors/is-error.ts'
 import { mapErrors } from './error-codec.ts'
 
-/** What a user gets in place of a thrown value. */
+/** What a page or guest gets in place of a thrown value. */
 export interface Hidden {
   readonly shown: unknown
-  /** The id that `shown` names. */
-  readonly id: string
+  /** The id that `shown` names. Undefined if it lacks only private fields. */
+  readonly id: string | undefined
 }
 
 function isUnforeseen(thrown: unknown): boolean {
@@ -17,30 +18,42 @@ function isUnforeseen(thrown: unknown): boolean {
 
 /**
  * Copies a thrown value with a plain failure in place of each hidden error, at any depth, and of each error that quotes one.
- * Returns undefined if nothing is hidden.
+ * The others lose their private fields. Returns undefined if nothing is hidden.
  */
 export function hideErrors(thrown: unknown, isHidden: (part: unknown) => boolean = isUnforeseen): Hidden | undefined {
-  const hidden = errorsIn(thrown).filter(isHidden)
-  if (hidden.length === 0) return undefined
-  const id = idOfError(hidden[0])
+  const hidden = hiddenIn(thrown, isHidden)
+  if (hidden.length === 0 && !errorsIn(thrown).some((part) => isError(part) && privateFields(part).length > 0))
+    return undefined
+  const id = hidden.length === 0 ? undefined : idOfError(hidden[0])
   const quotesHidden = (error: unknown): boolean =>
     errorsIn(error).some((inner) => hidden.includes(inner) && quotes(error, inner))
-  const shown = mapErrors(thrown, (error) => (hidden.includes(error) || quotesHidden(error) ? plainFailure(id) : error))
+  const shown = mapErrors(thrown, (part) => (hidden.includes(part) || quotesHidden(part) ? plainFailure(id!) : part))
+  for (const error of errorsIn(shown).filter(isError))
+    for (const key of privateFields(error)) Reflect.deleteProperty(error, key)
   return { shown, id }
 }
 
-export function hasUnforeseen(thrown: unknown): boolean {
-  return errorsIn(thrown).some(isUnforeseen)
+/** Plain data in a field `errors`, as of a validation, is shown or hidden with its owner, like any other field. */
+export function hiddenIn(thrown: unknown, isHidden: (part: unknown) => boolean = isUnforeseen): unknown[] {
+  const parts = errorsIn(thrown)
+  const owners = parts.filter((part): part is AggregateError => isError(part) && Object.keys(part).includes('errors'))
+  const listed = new Set(owners.flatMap(({ errors }): unknown[] => errors))
+  return parts.filter((part) => (isError(part) || !listed.has(part)) && isHidden(part))
 }
 
 /** Gives an unforeseen error its id, and logs it with its stack. @param source what shares the log's rate limit */
 export function logIfUnforeseen(source: object, what: string, thrown: unknown): void {
-  const first = errorsIn(thrown).find(isUnforeseen)
-  if (first !== undefined) logHidden(source, what, idOfError(first), thrown)
+  const hidden = hiddenIn(thrown)
+  if (hidden.length > 0) logHidden(source, what, idOfError(hidden[0]), thrown)
 }
 
 export function logHidden(source: object, what: string, id: string, thrown: unknown): void {
-  warnWhole(source, 'pages', `${what} has failed with the id ${id}:`, thrown)
+  warnWhole(
+    source,
+    'pages',
+    `${what} has failed with the id ${id} (to show the error, set expose: true on it):`,
+    thrown,
+  )
 }
 
 function plainFailure(id: string): Error {
@@ -49,11 +62,12 @@ function plainFailure(id: string): Error {
 }
 
 function quotes(outer: unknown, inner: unknown): boolean {
-  return messageOf(inner) !== '' && messageOf(outer).includes(messageOf(inner))
+  const texts = [messageOf(inner), describeError(inner)]
+  return texts.some((text) => text !== '' && messageOf(outer).includes(text))
 }
 
 function messageOf(thrown: unknown): string {
-  const message = typeof thrown === 'string' ? thrown : (thrown as Partial<Error> | undefined)?.message
+  const message = (thrown as Partial<Error> | undefined)?.message
   return typeof message === 'string' ? message : ''
 }
 

@@ -5,7 +5,7 @@ import { GreenroomError } from '../../../node/errors/errors.ts'
 import { isError } from '../../../node/errors/is-error.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
 import { mapErrors } from '../../../rpc/codec/error-codec.ts'
-import { errorsIn, hasUnforeseen, hideErrors, logIfUnforeseen } from '../../../rpc/codec/hide-errors.ts'
+import { errorsIn, hiddenIn, hideErrors, logIfUnforeseen } from '../../../rpc/codec/hide-errors.ts'
 import { type Kind, kinds } from '../../kind/kind.ts'
 import type { RunState } from '../../kind/run-state.ts'
 import type { ViewChoice, ViewChoices } from '../../kind/view-choices.ts'
@@ -36,7 +36,7 @@ export function logForUsers(kind: Kind, key: string, error: unknown): void {
 
 /** The fields to store with the text of a step's error. */
 export function describeRetryError(workflow: string, error: unknown): RetryError {
-  const isUnforeseen = hasUnforeseen(error)
+  const isUnforeseen = hiddenIn(error).length > 0
   if (kinds.get(workflow)?.allow === undefined) return { isUnforeseen }
   giveIds(error)
   // The copy lacks the parts that cannot be stored.
@@ -60,12 +60,12 @@ export function withRetryError(waitingFor: WaitingFor, failed: RetryError | unde
   return waitingFor
 }
 
-/** The state that a user gets without a `showError`, or from which `view` makes theirs. */
+/** The state that a user gets by default, or from which `view` makes theirs. */
 export function runForUser(state: RunState): RunState {
   return hideInState(state, state.waitingFor?.isUnforeseen === true)
 }
 
-/** The views from which a gateway with a `showError` chooses. Undefined if the state has no error. */
+/** The views from which a gateway chooses. Undefined if the state has no error. */
 export function viewChoices(kind: Kind, state: RunState, user: string, tag: string): ViewChoices | undefined {
   const { waitingFor } = state
   if (state.error === undefined && waitingFor?.error === undefined) return undefined
@@ -74,7 +74,8 @@ export function viewChoices(kind: Kind, state: RunState, user: string, tag: stri
   const isKnown = error !== undefined
   const parts = isKnown ? errorsIn(error) : []
   const choices = waysToHide(parts).map((hidden): ViewChoice => {
-    const shown = hideInState(state, !isKnown || hidden.length > 0, (part) => hidden.includes(parts.indexOf(part)))
+    const isHidden = (part: unknown): boolean => hidden.includes(parts.indexOf(part))
+    const shown = hideInState(state, !isKnown || hiddenIn(error, isHidden).length > 0, isHidden)
     return [hidden, encodeView(kind, shown, user)]
   })
   return [tag, toBytes(pack(error, 'error')), choices]

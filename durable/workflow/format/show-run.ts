@@ -1,4 +1,5 @@
 // What callers and queries see of a run's row.
+import { isError } from '../../../node/errors/is-error.ts'
 import type { FieldValue } from '../../kind/query-types.ts'
 import { baseNameOf } from '../../kind/run-names.ts'
 import { hasEnded, type RunState } from '../../kind/run-state.ts'
@@ -64,9 +65,10 @@ export function showRun(state: unknown): RunState {
   }
 }
 
-function showOutcome(encoded: Uint8Array): Pick<RunState, 'result' | 'error'> {
+function showOutcome(encoded: Uint8Array): Pick<RunState, 'result' | 'error' | 'threwValue'> {
   const outcome = decodeWithoutClients(encoded) as Outcome
-  return 'error' in outcome ? { error: outcome.error } : { result: outcome.value }
+  if (!('error' in outcome)) return { result: outcome.value }
+  return { error: outcome.error, ...(!isError(outcome.error) && { threwValue: true }) }
 }
 
 /** The user's line at which a run has failed. It is only for operators. */

@@ -54,7 +54,7 @@ export const agent = workflow(
   'agent',
   async (flow, question: string | ModelMessage[]) => {
     const { text } = await writeDraft(flow, question)
-    if (text === '') throw new Error('the model has written no reply')
+    if (text === '') throw Object.assign(new Error('the model has written no reply'), { expose: true })
     flow.show({ draft: text })
     const { name } = await flow.receive(['approve', 'reject'], { timeoutMs: DAY })
     if (name === 'reject') return 'discarded'

@@ -7,7 +7,7 @@ interface List {
 }
 
 export function add(self: Self<List>, text: string): void {
-  if (self.state.items.length >= 1_000) throw new Error('the list is full')
+  if (self.state.items.length >= 1_000) throw Object.assign(new Error('the list is full'), { expose: true })
   self.state.items.push({ id: randomUUID(), text, isDone: false })
 }
 

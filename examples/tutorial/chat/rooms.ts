@@ -9,7 +9,7 @@ export const NAME = /^[a-z0-9-]{1,24}$/
 /** Adds a line, keeps the last 100, and returns how many were ever posted. Only the server calls it. */
 export function postAs(self: Room, user: string, text: unknown): number {
   if (typeof text !== 'string' || text.trim() === '' || text.length > 500)
-    throw new RangeError('A message has 1 to 500 characters.')
+    throw Object.assign(new RangeError('A message has 1 to 500 characters.'), { expose: true })
   const line = { user, text, at: self.now }
   self.state.lines = [...self.state.lines.slice(-99), line]
   self.state.total += 1

@@ -11,7 +11,7 @@ const forUsers = (message: string, cause?: unknown) =>
   Object.assign(new Error(message, { cause }), { name: 'ForUsers' })
 const isForUsers: ShowError = ({ name }) => name === 'ForUsers'
 const FAULTS = {
-  own: () => Promise.reject(new Error('SECRET')),
+  own: () => Promise.reject(Object.assign(new Error('SECRET'), { expose: true })),
   value: () => Promise.reject('SECRET'),
   node: () => readFile('/missing/SECRET'),
   meant: () => Promise.reject(forUsers('sold out')),

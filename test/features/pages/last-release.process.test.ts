@@ -60,11 +60,19 @@ describe('with the last release', { timeout: INSTALL_MS }, () => {
       expect(await editAndWatch(web, guest, 'as its guest')).toEqual(NUMBERS)
 
       await expect.poll(() => groupMembers('entity:note'), patiently).toHaveLength(1)
-      await using site = await openService(here)
+      await using site = await openService(here, {
+        authenticate: () => ({ user: 'ada', can: [...CAN, 'call trip#*'] }),
+      })
       using atNew = await site.join('ada')
       expect(await editAndWatch(web, atNew, 'at the new one')).toEqual(NUMBERS)
+      // That release takes these errors for the application's own, by their stacks.
       const stumbled = atNew.entity('note', 'any').run(web.named<() => void>('note#stumble'))
       await expect(stumbled).rejects.toMatchObject({ cause: { code: 'INTERNAL_ERROR' } })
+      for (const attempts of [1, 2]) {
+        const trip = atNew.workflow('trip', String(attempts))
+        await trip.start(attempts)
+        await expect.poll(() => trip.read(), patiently).toMatchObject({ text: expect.stringContaining('has failed') })
+      }
       old.kill('SIGTERM')
       await old.waitForExit()
     }, MESH)

@@ -38,7 +38,7 @@ class Point {
 }
 
 function ban(): never {
-  throw Object.assign(new Error('banned'), { details: { field: 'by', user: new User() } })
+  throw Object.assign(new Error('banned'), { expose: true, details: { field: 'by', user: new User() } })
 }
 const accounts = expose(import.meta, { ban, me: () => new User() }, 'accounts')
 
