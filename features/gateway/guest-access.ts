@@ -1,4 +1,4 @@
-import type { ActorRef } from '../../node/errors/errors.ts'
+import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import type { Right } from '../../rpc/access/rights.ts'
 import type { GuestQuota } from './guest-quota.ts'
@@ -15,10 +15,10 @@ export interface GuestAccess {
   allows(need: Need): boolean
   /** @throws NotGranted */
   require(need: Need, guest: ActorRef): void
+  /** Returns a function that unsubscribes. */
+  onEnd(listener: (reason: Cancelled) => void): () => void
   // A login has none of the following. It ends with its connection, and leaves nothing in the history.
   /** @throws NotGranted */
   throwIfEnded?(): void
-  /** Returns a function that unsubscribes. */
-  onEnd?(listener: () => void): () => void
   record?(guest: ActorRef, what: string, subject?: ActorRef): void
 }

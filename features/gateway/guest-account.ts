@@ -80,7 +80,7 @@ export class GuestAccount implements GuestAccess {
     throw new NotGranted(undefined, `invitation ${this.invitation.id} ${this.#ended}: ${advice}`)
   }
 
-  onEnd(listener: () => void): () => void {
+  onEnd(listener: (reason: Cancelled) => void): () => void {
     return this.#life.onCancel(listener)
   }
 

@@ -133,7 +133,11 @@ export class GuestFunctions extends Builtins {
     const usage = plan.isBuiltin ? 'builtin' : upstream !== undefined && services.has(upstream) ? 'service' : 'plain'
     const usersStreams = account.user === undefined ? 0 : args.filter(isStream).length + (kind === 'value' ? 0 : 1)
     upstream?.begin(usage, usersStreams)
+    // Only plain calls outlast a login. An invitation cancels all of its own.
+    const endsWithLogin = account.user !== undefined && kind !== 'value'
+    const unlink = endsWithLogin ? account.onEnd((reason) => task.cancel(reason)) : undefined
     return () => {
+      unlink?.()
       if (task === this.#directory) this.#directory = undefined
       upstream?.end(usage, usersStreams)
     }

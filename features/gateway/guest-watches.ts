@@ -35,14 +35,14 @@ export class GuestWatches {
   readonly #outbox: WatchOutbox
   /** A watch stays until the page closes it, or its end has been sent. */
   readonly #watches = new Map<number, Watch>()
-  /** Cancelled when the invitation ends. */
+  /** Cancelled when the invitation or login ends. */
   readonly #permitted = new CancelScope()
 
   constructor(session: GuestSession, stream: Stream, wire: Wire) {
     this.#session = session
     this.#outbox = new WatchOutbox(stream, wire, session.account.quota, (id) => this.#close(id))
     const reader = new FrameReader({ maxHeapBytes: MAX_REQUEST_BYTES, onFrame: (frame) => this.#onRequest(frame) })
-    const unlink = session.account.onEnd?.(() => this.#permitted.cancel('the invitation has ended'))
+    const unlink = session.account.onEnd(() => this.#permitted.cancel('the rights have ended'))
     session.commits.watches = this
     wire.onData = (bytes) => {
       try {
@@ -53,7 +53,7 @@ export class GuestWatches {
     }
     wire.onClose = () => {
       reader.stop()
-      unlink?.()
+      unlink()
       for (const id of this.#watches.keys()) this.#close(id)
     }
   }

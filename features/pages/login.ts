@@ -1,16 +1,17 @@
 import type { IncomingMessage } from 'node:http'
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
-import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { ActorDied, type Cancelled, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import { toDate } from '../../node/scopes/times.ts'
-import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
 import { inContextCopy } from '../../node/scopes/saved-context.ts'
 import { decide, type Principal, refusal } from '../../rpc/access/decide.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import { MAX_RIGHTS, parseRight, type Right } from '../../rpc/access/rights.ts'
 import { userType } from '../../rpc/access/users.ts'
+import { USERS_GATEWAY } from '../../rpc/guest/guest-protocol.ts'
 import type { GuestAccess } from '../gateway/guest-access.ts'
 import type { GuestQuota } from '../gateway/guest-quota.ts'
 import type { PageSettings } from './page-options.ts'
@@ -32,13 +33,14 @@ export interface Login {
 export async function logIn(authenticate: PageSettings['authenticate'], request: IncomingMessage): Promise<Login> {
   let login: Login | undefined
   try {
-    const ask = async (): Promise<unknown> =>
-      await untilCancelled(currentScope(), Promise.resolve(authenticate(request)))
+    // Session libraries cache the login on the request, where a later check must not find it.
+    const fresh = Object.create(request) as IncomingMessage
+    const ask = async (): Promise<unknown> => await untilCancelled(currentScope(), Promise.resolve(authenticate(fresh)))
     // Under --no-async-context-frame, an `enterWith` would stay on the HTTP parser, which later connections reuse.
     const returned = await inContextCopy(() => failAfterLoopTime(AUTHENTICATE_MS, ask))
     if (returned) login = readLogin(returned)
   } catch (error) {
-    const message = "a page was not accepted, because 'authenticate' has failed"
+    const message = "a page's login could not be checked, because 'authenticate' has failed"
     if (!currentScope().cancelled) warnRarely(authenticate, 'pages', message, error)
     throw new GreenroomError('GATEWAY_BUSY', 'the service could not check the login: try later, or read its log')
   }
@@ -53,10 +55,11 @@ export async function logIn(authenticate: PageSettings['authenticate'], request:
 export class LoginAccess implements GuestAccess {
   readonly user: string
   readonly can: readonly Right[]
-  readonly expires = Infinity
+  expires = Infinity
   readonly quota: GuestQuota
   readonly showError: PageSettings['showError']
   readonly #principal: Principal
+  readonly #life = new CancelScope()
 
   constructor({ user, can }: Login, quota: GuestQuota, showError: PageSettings['showError']) {
     this.user = user
@@ -71,8 +74,20 @@ export class LoginAccess implements GuestAccess {
   }
 
   require(need: Need): void {
+    if (this.#life.cancelled)
+      throw new ActorDied(USERS_GATEWAY, 'the page must log in again', { mayHaveRun: false, lost: true })
     if (!this.allows(need))
       throw refusal(need, { allowed: false }, () => "add it to the 'can' that authenticate returns")
+  }
+
+  onEnd(listener: (reason: Cancelled) => void): () => void {
+    return this.#life.onCancel(listener)
+  }
+
+  /** Refuses further requests, and ends watches and streams. */
+  end(): void {
+    this.expires = 0
+    this.#life.cancel('the page must log in again')
   }
 }
 

@@ -167,7 +167,7 @@ export class PageGateway implements AcceptedPages {
     ]
     this.#websockets.handleUpgrade(request, socket, head, (websocket) => {
       websocket.send(JSON.stringify(greeting))
-      this.#pages.add(websocket, socket, login)
+      this.#pages.add(websocket, socket, login, () => this.#accepting.run(logIn, this.#settings.authenticate, request))
     })
   }
 

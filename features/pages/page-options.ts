@@ -28,11 +28,11 @@ export interface PageLogin {
    * A message does not say who published it. If the sender matters, let the page call a function that publishes the
    * message with the user's name.
    *
-   * Rights do not change while a page is connected. So if users enter and leave rooms, do not use a topic for each
+   * A change of rights takes minutes, and makes the page reconnect. So if users enter and leave rooms, do not use a topic for each
    * room. Publish to a topic of each user instead.
    */
   readonly can: readonly string[]
-  /** When the page must authenticate again: a `Date`, or milliseconds since 1970. Default: only at a reconnect. */
+  /** When the page must authenticate again: a `Date`, or milliseconds since 1970. Default: `authenticate` is asked again every 4 minutes, while the page stays connected. */
   readonly expires?: PointInTime | number | null | undefined
 }
 
@@ -48,6 +48,10 @@ export interface AcceptPagesOptions {
    * or any other result, it rejects with `GATEWAY_BUSY`, and the service logs the cause. A page that reconnects
    * continues with the new rights if its user is the same. If its `url` is a function, it closes only at the third
    * refusal.
+   *
+   * A login without `expires` is checked every 4 minutes, with the same request. After a refusal or a different login, the
+   * page is disconnected when no call runs, and reconnects. If it stays busy for 45 s, its streams and watches end, new calls
+   * fail with `ActorDied`, and running ones get 10 minutes. A check that throws is repeated every 10 s, and the page stays.
    */
   readonly authenticate: (
     request: IncomingMessage,

@@ -12,6 +12,8 @@ import { carriesReplies, hasUnsentBytes } from '../../rpc/callee/delivery.ts'
 import { MAX_UNCLAIMED_STREAMS } from '../../rpc/streams/stream-arrivals.ts'
 import { GUEST_STREAMS, GuestConnection, type SharedByGuests } from '../gateway/guest-connection.ts'
 import type { GuestSession } from '../gateway/plan-request.ts'
+import type { LoginCheck } from './login-check.ts'
+import type { LoginAccess } from './login.ts'
 import type { PageSocket } from './page-socket.ts'
 
 /**
@@ -22,11 +24,20 @@ const PAGE_QUIET_MS = 20_000
 const PAGE_LOST_MS = 35_000
 /** How long a closing gateway waits for a silent page that has no call. @limit Internal */
 const PAGE_GOODBYE_MS = 2_000
+/**
+ * A page that `authenticate` has refused keeps its rights until its login has this age, if it is never idle. Its plain calls
+ * then get the second time to finish.
+ * @limit Internal, with LAST_CALLS_MS
+ */
+const REFUSED_LOGIN_MS = 285_000
+const LAST_CALLS_MS = 10 * 60_000
 /** Far more than a page sends to name a stream's protocol. */
 const MAX_SELECTION_BYTES = 1024
 
 /** The guard closes a flooded connection by itself. */
 const makeMuxers = guardOpens(dropLateFrames(yamux({ ...MUXER_OPTIONS, enableKeepAlive: false })), () => {})
+
+export type UserSession = GuestSession & { readonly account: LoginAccess }
 
 /** One connection of a logged-in user. */
 export class UserPage {
@@ -34,18 +45,28 @@ export class UserPage {
   readonly #muxer: StreamMuxer
   readonly #guest: GuestConnection
   readonly #scope: CancelScope
-  readonly #expires: number
+  readonly #account: LoginAccess
+  readonly #loginCheck: LoginCheck | undefined
+  #expires: number
   #silentMs = 0
-  /** Set while the gateway is closing and the page has no call. */
+  /** Set while the page is being sent away and has no call. */
   #idleSince: number | undefined
   /** Streams that have not named their protocol. */
   #selecting = 0
 
   /** @param expires epoch milliseconds */
-  constructor(socket: PageSocket, session: GuestSession, shared: SharedByGuests, expires: number) {
+  constructor(
+    socket: PageSocket,
+    session: UserSession,
+    shared: SharedByGuests,
+    expires: number,
+    loginCheck?: LoginCheck,
+  ) {
     this.#socket = socket
     this.#scope = session.scope
+    this.#account = session.account
     this.#expires = expires
+    this.#loginCheck = loginCheck
     this.#guest = new GuestConnection(session, socket, shared)
     this.#muxer = makeMuxers().createStreamMuxer(socket)
     this.#muxer.addEventListener('stream', ({ detail }) => void this.#accept(detail))
@@ -63,6 +84,16 @@ export class UserPage {
     if (now >= this.#expires) this.disconnect("the user's session has expired")
     else if (this.#silentMs >= PAGE_LOST_MS) this.disconnect('the page does not answer')
     else if (this.#silentMs >= PAGE_QUIET_MS && !wasQuiet) this.#socket.ping()
+    this.#loginCheck?.tick(now, passedMs)
+    if (this.#loginCheck?.isRefused === true) this.#sendAway(now, this.#loginCheck.ageMs)
+  }
+
+  /** The page may only have used a one-time token. So it goes when no call fails for that, and then logs in again. */
+  #sendAway(now: number, loginAgeMs: number): void {
+    this.closeIfIdle()
+    if (loginAgeMs < REFUSED_LOGIN_MS) return
+    this.#account.end()
+    this.#expires = Math.min(this.#expires, now + LAST_CALLS_MS)
   }
 
   /** Begins to close, unless a call is running or its answer is unsent. */

@@ -10,14 +10,14 @@ import type { SharedByGuests } from '../gateway/guest-connection.ts'
 import { GuestQuota, type QuotaLimits } from '../gateway/guest-quota.ts'
 import { GuestView } from '../gateway/guest-view.ts'
 import { MAX_GATEWAY_CONNECTIONS } from '../gateway/limits.ts'
-import type { GuestSession } from '../gateway/plan-request.ts'
 import { errorScreen } from '../gateway/screen-errors.ts'
 import { Upstreams } from '../gateway/upstream.ts'
 import { InputTurns } from './input-turns.ts'
+import { LoginCheck } from './login-check.ts'
 import { type Login, LoginAccess } from './login.ts'
 import type { PageSettings } from './page-options.ts'
 import { PageSocket } from './page-socket.ts'
-import { UserPage } from './user-page.ts'
+import { UserPage, type UserSession } from './user-page.ts'
 
 /** The share of an instance's heap for the values of one user. @limit Internal */
 const USER_HEAP_SHARE = 0.05
@@ -67,11 +67,12 @@ export class UserPages {
       )
   }
 
-  add(websocket: WebSocket, tcpSocket: Socket, login: Login): void {
+  add(websocket: WebSocket, tcpSocket: Socket, login: Login, logInAgain: () => Promise<Login>): void {
     const { user } = login
     const quota = this.#quotas.getOrInsertComputed(user, () => new UserQuota(`user ${user}`, this.#limits))
     const socket = new PageSocket(websocket, tcpSocket, quota.input)
-    const page = new UserPage(socket, this.#sessionOf(login, quota), this.#shared, login.expires)
+    const check = login.expires === Infinity ? new LoginCheck(login, logInAgain) : undefined
+    const page = new UserPage(socket, this.#sessionOf(login, quota), this.#shared, login.expires, check)
     this.#absent.delete(user)
     this.all.add(page)
     quota.connections.add(page)
@@ -90,7 +91,7 @@ export class UserPages {
     }
   }
 
-  #sessionOf(login: Login, quota: GuestQuota): GuestSession {
+  #sessionOf(login: Login, quota: GuestQuota): UserSession {
     const runtime = this.#runtime
     const account = new LoginAccess(login, quota, this.#settings.showError)
     return {

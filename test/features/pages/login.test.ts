@@ -5,9 +5,9 @@ import { type AddressInfo, isIP } from 'node:net'
 import Fastify from 'fastify'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
-import { acceptPages, endSessions, type PageLogin } from '../../../index.ts'
+import { acceptPages, endSessions, type PageLogin, topic } from '../../../index.ts'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
-import type { WebMesh } from '../../../web/index.ts'
+import { joinMesh, type WebMesh } from '../../../web/index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
 import { SECOND_LOOPBACK } from '../../support/loopback.ts'
 import { desk, hanging, post, rooms, setMembers } from './fixtures/rooms.ts'
@@ -107,6 +107,114 @@ test("a page's waiting calls are not made for another user who has logged in sin
   await mesh.act(() => endSessions('ada'))
   await disconnected
   await expect(page.portal('test').call('desk#whoAmI')).rejects.toMatchObject({ code: 'LOGIN_REFUSED' })
+})
+
+/** Moves the wall clock, which goes on running. */
+function skippingClock() {
+  const { now } = Date
+  let skippedMs = 0
+  const spy = vi.spyOn(Date, 'now').mockImplementation(() => now() + skippedMs)
+  return {
+    skip(seconds: number): void {
+      skippedMs += seconds * 1_000
+    },
+    [Symbol.dispose]: () => spy.mockRestore(),
+  }
+}
+
+// Security: Go on after a logout
+test('a page loses its rights after a logout, also if a session library has cached them on the request', async () => {
+  let login: PageLogin | undefined = { user: 'ada', can: CAN }
+  const authenticate = (request: IncomingMessage & { session?: PageLogin | undefined }) => {
+    request.session ??= login
+    return request.session
+  }
+  await using service = await openService(mesh, { authenticate })
+  using ada = await service.join('ada')
+  const watch = collect(ada.entity('room', 'lobby').watch())
+  using clock = skippingClock()
+  login = undefined
+  clock.skip(240)
+  expect(await watch.ended).toMatchObject({ code: 'LOGIN_REFUSED' })
+})
+
+test('a busy page keeps only its running calls five minutes after a logout', async () => {
+  let login: PageLogin | undefined = { user: 'ada', can: [...CAN, 'subscribe news'] }
+  await mesh.act(() => rooms.get('left').run(setMembers, ['ada']))
+  await using service = await openService(mesh, { authenticate: () => login })
+  using ada = await service.join('ada')
+  const portal = ada.portal('test')
+  const [call, endless] = ['last', 'endless'].map((tag) =>
+    portal.call('desk#hang', tag).catch((error: unknown) => error),
+  )
+  const stream = collect(portal.stream('desk#holdStream'))
+  const [watch, news] = [collect(ada.entity('room', 'left').watch()), collect(await ada.topic('news').subscribe())]
+  await expect.poll(() => [hanging.size, stream.seen.length, watch.seen.length], patiently).toEqual([2, 1, 1])
+  await portal.call('desk#whoAmI')
+
+  using clock = skippingClock()
+  login = undefined
+  clock.skip(295)
+  expect(await stream.ended).toBeInstanceOf(Error)
+  await expect(portal.call('desk#whoAmI')).rejects.toMatchObject({ name: 'ActorDied', mayHaveRun: false })
+  await mesh.actAs('ada', () => rooms.get('left').run(post, 'too late'))
+  await mesh.act(() => topic('news').publish('too late'))
+  hanging.delete('last')
+  expect(await call).toBeUndefined()
+
+  clock.skip(600)
+  expect(await endless).toMatchObject({ name: 'ActorDied', mayHaveRun: true })
+  expect(await watch.ended).toMatchObject({ code: 'LOGIN_REFUSED' })
+  expect([watch.seen.length, news.seen]).toEqual([1, []])
+})
+
+test('a page with one-time tokens finishes its calls, and reconnects with a fresh one', async () => {
+  const tokens = new Set<string>()
+  const authenticate = vi.fn<(request: IncomingMessage) => PageLogin | undefined>((request) =>
+    tokens.delete(request.url!.split('?')[1]!) ? { user: 'ada', can: CAN } : undefined,
+  )
+  await using service = await openService(mesh, { authenticate })
+  const url = (): string => {
+    const token = crypto.randomUUID()
+    tokens.add(token)
+    return `${service.url}?${token}`
+  }
+  using ada = await joinMesh({ url })
+  const call = ada.portal('test').call('desk#hang', 'slow')
+  await expect.poll(() => hanging.size, patiently).toBe(1)
+  using clock = skippingClock()
+  clock.skip(240)
+  await expect.poll(() => authenticate.mock.calls, patiently).toHaveLength(2)
+  expect(await ada.portal('test').call('desk#whoAmI')).toBe('ada')
+  hanging.delete('slow')
+  await call
+  await expect.poll(() => authenticate.mock.calls, patiently).toHaveLength(3)
+  expect(await ada.portal('test').call('desk#whoAmI')).toBe('ada')
+})
+
+test('a check that accepts or throws drops nobody, and one with other rights makes the page take them', async () => {
+  using log = captureLog()
+  const authenticate = vi.fn<() => PageLogin>().mockReturnValue({ user: 'ada', can: CAN })
+  await using service = await openService(mesh, { authenticate })
+  using ada = await service.join('ada')
+  const statuses: string[] = []
+  ada.onStatus((status) => statuses.push(status))
+  using clock = skippingClock()
+  const checkAfter = async (seconds: number): Promise<void> => {
+    authenticate.mockClear()
+    clock.skip(seconds)
+    await expect.poll(() => authenticate.mock.calls.length, patiently).toBeGreaterThan(0)
+  }
+  authenticate.mockRejectedValue(new Error('the database is down'))
+  for (const seconds of [240, 3_600]) await checkAfter(seconds)
+  authenticate.mockReturnValue({ user: 'ada', can: CAN.toReversed() })
+  for (const seconds of [10, 240]) await checkAfter(seconds)
+  expect([await ada.portal('test').call('desk#whoAmI'), statuses]).toEqual(['ada', []])
+  expect(log.text()).toContain('the database is down')
+
+  authenticate.mockReturnValue({ user: 'ada', can: [] })
+  await checkAfter(240)
+  await expect.poll(() => ada.can, patiently).toEqual([])
 })
 
 test('a login that ends while authenticate reads it is not accepted', async () => {
