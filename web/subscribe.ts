@@ -38,11 +38,9 @@ export async function subscribe(
   const subscribed = Promise.withResolvers<void>()
   let hasSubscribed = false
 
-  // A read does not throw here, because a page's loop must outlast reconnects.
   const reportGap = (): void => {
-    if (onResubscribe !== undefined) queueMicrotask(onResubscribe)
-    else if (typeof buffering.onLag === 'function') subscription.push(Infinity)
-    else console.warn(`messages of topic '${name}' may have been lost in a reconnect: pass onResubscribe`)
+    if (onResubscribe === undefined) subscription.push(Infinity)
+    else queueMicrotask(onResubscribe)
   }
   const sink = sinkOf(subscription, () => {
     if (hasSubscribed) reportGap()

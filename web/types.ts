@@ -353,7 +353,7 @@ export interface WebSubscribeOptions extends TopicSubscribeOptions {
   readonly signal?: AbortSignal
   /**
    * Called when the subscription works again after a reconnect. An unknown number of messages was missed. Default:
-   * `onLag` is called with `Infinity` if it is a function, and otherwise a warning is logged.
+   * that is a loss like any other, so a read throws `Lagged`, or `onLag` is called with `Infinity`.
    */
   readonly onResubscribe?: () => void
 }
@@ -370,7 +370,8 @@ export interface WebTopic<T> {
    */
   publish(message: T): Promise<void>
   /**
-   * Subscribes, and resolves once the mesh knows. The subscription continues after a reconnect.
+   * Subscribes, and resolves once the mesh knows. After a reconnect, a read throws `Lagged`, unless you give `onLag` or
+   * `onResubscribe`.
    *
    * @throws NotGranted if the right is missing
    */

@@ -22,7 +22,9 @@ async function main(): Promise<void> {
   const mesh = await joinMesh(location.hash)
   show(mesh.status)
   mesh.onStatus(show)
-  const served = await mesh.topic<number>('served').subscribe()
+  const served = await mesh
+    .topic<number>('served')
+    .subscribe({ onLag: () => show('Some orders are missing from the list.') })
 
   element('button').disabled = false
   element('form').addEventListener('submit', (event) => {

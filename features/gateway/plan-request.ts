@@ -196,7 +196,9 @@ function localAnswer(session: GuestSession, { functionId, kind, to }: GuestReque
       return ofKind(kind, 'value', async ([publications, flush]) => {
         // Roots pass batches on unread, and a malformed or huge one would fail in the subscribers.
         for (const [, batch] of publications as [string, Uint8Array][]) checkBatch(batch, account.quota.heap.meter())
-        await runtime.rpc.builtins.run(functionId, runtime.self.id, [publications, flush])
+        // A flush must report only its own publisher's refusals. A user's page never flushes.
+        const publisher = account.user === undefined ? account.quota.id : gateway.id
+        await runtime.rpc.builtins.run(functionId, publisher, [publications, flush])
       })
     case LOOK.id:
       if (account.allows('see')) return undefined

@@ -12,7 +12,7 @@ const MAX_PEER_ID_CHARS = 128
 /**
  * A root publishes each `[topic, batch]` for a descendant or the command; see [Topics](#topics). Returns when there is
  * room for more; with `flush`, when other roots have confirmed that caller's messages. A flush fails with
- * `NOT_DELIVERED` if a subscriber's root has no route. Otherwise it returns the numbers of silent roots, as
+ * `NOT_DELIVERED` if a subscriber's root has no route, or has refused them. Otherwise it returns the numbers of silent roots, as
  * `{ unconfirmed, unasked }`: those that subscribe, and those that could not be asked whether they do.
  *
  * @needs `publish` of each topic, or membership for none
@@ -87,7 +87,7 @@ export const TOPIC_PUBLISHER = defineBuiltin({
   result: returns<PublisherAnswer>(),
 })
 
-/** Returns a receipt for each delivery: the next position, null if that interest has ended, or `[ageMs]`. */
+/** Returns a receipt for each delivery: the next position, null if that interest has ended, or `[ageMs]`. The indexes of the deliveries that lack the right follow. */
 export const TOPIC_DELIVER = defineBuiltin({
   name: 'topicDeliver',
   needs: 'membership',

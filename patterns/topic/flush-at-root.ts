@@ -10,7 +10,7 @@ export async function flushAtRoot<T>(call: Promise<T>): Promise<T> {
   }
 }
 
-/** Rethrows other errors. It is for a flush that the user has not asked for: the root has logged the missing route. */
+/** Rethrows other errors. It is for a flush that the user has not asked for: the root has logged the cause. */
 export function unlessNotDelivered(error: unknown): void {
   if (!isNotDelivered(error)) throw error
 }

@@ -44,12 +44,13 @@ export interface Queued {
   readonly publisher: string | undefined
 }
 
-/** Milliseconds that a link allows its peer. */
-export interface LinkTimes {
-  /** For each `TOPIC_PACE_BYTES` of a backlog, before publishers stop waiting. */
+export interface LinkOptions {
+  /** Milliseconds for each `TOPIC_PACE_BYTES` of a backlog, before publishers stop waiting. */
   readonly paceMs: number
-  /** For any confirmation, before a flush stops waiting. */
+  /** Milliseconds for any confirmation, before a flush stops waiting. */
   readonly stallMs: number
+  /** Called for each batch that the peer has dropped, because this root lacks the right to publish it. */
+  readonly onNotGranted?: (peer: Peer, topic: string, batch: Queued) => void
 }
 
 /** One topic's unconfirmed messages for one peer. */
@@ -72,7 +73,7 @@ export interface Feed {
 export class TopicLink {
   readonly peer: Peer
   readonly feeds = new Map<string, Feed>()
-  readonly #stallMs: number
+  readonly #options: LinkOptions
   readonly #onRefused: (feed: Feed) => void
   /** Feeds that are not fully confirmed, in the order of their turns. */
   readonly #pending = new Set<Feed>()
@@ -86,10 +87,10 @@ export class TopicLink {
   #isStalled = false
 
   /** @param onRefused called for a feed that the peer no longer wants */
-  constructor(peer: Peer, { paceMs, stallMs }: LinkTimes, onRefused: (feed: Feed) => void) {
-    this.#pace = new Pace(paceMs, () => this.#progress.notify())
+  constructor(peer: Peer, options: LinkOptions, onRefused: (feed: Feed) => void) {
+    this.#pace = new Pace(options.paceMs, () => this.#progress.notify())
     this.peer = peer
-    this.#stallMs = stallMs
+    this.#options = options
     this.#onRefused = onRefused
     peer.onClose(() => {
       clearTimeout(this.#confirmTimer)
@@ -234,7 +235,7 @@ export class TopicLink {
     let stall: LoopTimer | undefined
     while (this.#isDue && this.#pending.size > 0 && !this.peer.isClosed) {
       this.#isDue = false
-      stall ??= new LoopTimer(this.#stallMs, () => this.#stall()).unref()
+      stall ??= new LoopTimer(this.#options.stallMs, () => this.#stall()).unref()
       try {
         await this.#call()
         stall.stop()
@@ -286,10 +287,14 @@ export class TopicLink {
     const stream = fitsStream(list) ? this.peer.stream.current : undefined
     for (const [feed, delivery] of deliveries) if (delivery[6].length > 0) feed.carrier = stream
     const receipts = readReceipts(await (stream?.request(list) ?? this.peer.ask(TOPIC_DELIVER, list)))
+    const notGranted = new Set(receipts.slice(list.length))
     this.#window.record(performance.now() - sentAt, load)
     for (const [i, [feed, delivery]] of [...deliveries].entries()) {
       if (!this.#pending.delete(feed)) continue
       const receipt = receipts[i] ?? null
+      if (notGranted.has(i))
+        for (const queued of feed.batches)
+          if (queued.numbered[0] < delivery[5]) this.#options.onNotGranted?.(this.peer, delivery[0], queued)
       if (receipt === null) this.#onRefused(feed)
       else if (typeof receipt === 'number') this.#confirm(feed, receipt, delivery)
       else this.#startAt(feed, sentAt - receipt[0])

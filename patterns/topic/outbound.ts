@@ -3,7 +3,7 @@ import { LimitExceeded } from '../../node/errors/errors.ts'
 import { type Batch, countOf, weightOf } from './batch.ts'
 import { IdleKeys } from './idle-keys.ts'
 import type { KeptBatches } from './kept-batches.ts'
-import { type Feed, TopicLink, type LinkTimes, type Queued, type Sequence } from './link.ts'
+import { type Feed, TopicLink, type LinkOptions, type Queued, type Sequence } from './link.ts'
 import type { Interest, NumberedBatch } from './messages.ts'
 import type { Peer } from './peer.ts'
 import { Timeline } from './timeline.ts'
@@ -39,7 +39,7 @@ interface SentTopic extends Sequence {
 
 const NO_FEEDS = new Map<TopicLink, Feed>()
 
-export interface OutboundOptions extends LinkTimes {
+export interface OutboundOptions extends LinkOptions {
   /** Whether a peer may have subscribed long before its interest arrives. A descendant waits for its root instead. */
   readonly hasLatePeers: boolean
   readonly connect: (peerId: string) => Peer

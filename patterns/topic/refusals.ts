@@ -13,7 +13,7 @@ const MAX_TOPIC_REFUSAL_TEXT = 2_000
 
 type RightsByPeer = Map<string, Set<string>>
 
-/** Reports missing topic rights, once for each peer and right. No call fails for them, since other trees may accept. */
+/** Reports missing topic rights, once for each peer and right. Only a flush fails for them, since other trees may accept. */
 export class Refusals {
   readonly #runtime: ActorRuntime
   readonly #scope: CancelScope

@@ -6,6 +6,8 @@ import { GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Right } from '../../rpc/access/rights.ts'
+import { shellQuote } from '../../node/system/shell-quote.ts'
+import { setNewest } from '../../node/async/bounded.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { Batch } from './batch.ts'
 import { type Deliver, Inbound } from './inbound.ts'
@@ -39,6 +41,8 @@ const TOPIC_ROOT_PACE_MS = 1_500
 const TOPIC_CHILD_STALL_MS = 1_000
 /** After this long without a root's answer, `flush()` waits only if the mesh takes that root for alive. @limit Internal */
 const TOPIC_ROOT_STALL_MS = 3_000
+/** Publishers whose next `flush()` fails for a refusal. Beyond that, the oldest is forgotten. @limit Internal */
+const MAX_REFUSED_PUBLISHERS = 10_000
 
 /** Routes the topics of a whole tree: to and from other roots, and down to the descendants that subscribe. */
 export class RootRouter implements Router {
@@ -54,6 +58,8 @@ export class RootRouter implements Router {
   readonly #runtime: ActorRuntime
   /** The roots that were missing at the last flush. */
   #missing: string | undefined
+  /** By publisher, the last refusal that no flush has thrown yet. */
+  readonly #notGranted = new Map<string | undefined, { readonly by: string; readonly topic: string }>()
   readonly #rootInterests: InterestFilter
   /** For children that do not have the tree key, such as hosted actors. */
   readonly #childInterests: InterestFilter
@@ -113,6 +119,8 @@ export class RootRouter implements Router {
       hasLatePeers: true,
       connect,
       kept: this.#published.kept,
+      onNotGranted: ({ name }, topic, { publisher }) =>
+        setNewest(this.#notGranted, publisher, { by: name, topic }, MAX_REFUSED_PUBLISHERS),
       // Its interests went with the link. Only a new greeting brings them back.
       onClose: (peerId) => this.#directory.forget(peerId),
       gossip: (...args) => !grants.isRequired && gossip.publish(...args),
@@ -155,6 +163,7 @@ export class RootRouter implements Router {
       waitAtMost(TOPIC_CHILD_STALL_MS, this.#toChildren.flush(publisher)),
     ])
     this.#warnOfMissingRoots()
+    this.#throwIfNotGranted(publisher)
     const [first, ...others] = missing
     if (first === undefined) return { unconfirmed, unasked: await announced }
     const more = others.length > 0 ? `, nor ${others.length} more` : ''
@@ -205,14 +214,17 @@ export class RootRouter implements Router {
 
   async onDeliver(peer: string, received: unknown): Promise<Receipt[]> {
     const deliveries = readDeliveries(received)
-    // Refused messages are confirmed, or the sender would repeat them.
-    const positions = deliveries.map((delivery) =>
-      this.#mayPublish(peer, delivery[0]) ? this.inbound.receive(peer, delivery) : delivery[5],
-    )
+    const refused: number[] = []
+    const positions = deliveries.map((delivery, index) => {
+      if (this.#mayPublish(peer, delivery[0])) return this.inbound.receive(peer, delivery)
+      refused.push(index)
+      // Refused messages are confirmed, or the sender would repeat them.
+      return delivery[5]
+    })
     // A late reply slows a flood to the pace of the children, unless they are slow.
     const congested = this.#toChildren.congested(deliveries.map(([topic]) => topic))
     if (congested.length > 0) await waitAtMost(TOPIC_CHILD_PACE_MS, Promise.all(congested.map((link) => link.room())))
-    return positions
+    return positions.concat(refused)
   }
 
   onRefused(peer: string, right: unknown, message: unknown): void {
@@ -234,6 +246,15 @@ export class RootRouter implements Router {
     // Meanwhile a root may have ended its subscription, or have said which topics it awaits.
     const lacking = new Set([...this.#toRoots.behind(publisher), ...this.#waiting.of(publisher)])
     return { missing: [...missing.intersection(lacking)], unconfirmed: silent.length }
+  }
+
+  #throwIfNotGranted(publisher: string | undefined): void {
+    const refusal = this.#notGranted.get(publisher)
+    if (refusal === undefined) return
+    this.#notGranted.delete(publisher)
+    const command = `greenroom grant ${this.#runtime.self.id} ${shellQuote(`publish ${refusal.topic}`)}`
+    const what = `${refusal.by} has refused messages of topic '${refusal.topic}'`
+    throw new GreenroomError('NOT_DELIVERED', `${what}: ask its operator to run: ${command}`)
   }
 
   /** A flush knows nothing of the subscribers among roots that are missing. It says so once for each such time. */

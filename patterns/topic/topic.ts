@@ -30,8 +30,8 @@ export interface Topic<T> {
    *
    * @throws GreenroomError `NOT_PUBLISHED` if messages did not reach this actor's root
    * @throws GreenroomError `NOT_DELIVERED` if a subscriber's root is alive, but has had no route to this actor's root
-   *   for 6 seconds (16 in profile `wan`). An open connection that only drops packets gets 25 seconds more. The other
-   *   subscribers have the messages.
+   *   for 6 seconds (16 in profile `wan`). An open connection that only drops packets gets 25 seconds more. It is also
+   *   thrown, once, if a subscriber's tree requires grants and has refused a message. The other subscribers have the messages.
    */
   flush(): Promise<void>
   /**

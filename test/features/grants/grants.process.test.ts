@@ -1,5 +1,15 @@
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
-import { broadcast, currentActor, Lagged, type Portal, service, topic, waitForActor } from '../../../index.ts'
+import {
+  type GreenroomError,
+  invite,
+  broadcast,
+  currentActor,
+  Lagged,
+  type Portal,
+  service,
+  topic,
+  waitForActor,
+} from '../../../index.ts'
 import { type GrantOptions, type IssuedGrant, issueGrant, listGrants, revokeGrant } from '../../../admin.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
@@ -165,7 +175,8 @@ test('topics carry messages into and out of the tree only under a grant', () =>
     await using prices = await topic('prices').subscribe()
     const exchange = async (message: string): Promise<void> => {
       await root.ping()
-      await announce('orders', message)
+      const outcome = await announce('orders', message).catch((error: GreenroomError) => error.code)
+      expect(outcome).toBe(message === 'granted' ? undefined : 'NOT_DELIVERED')
       await owner.act(() => announce('prices', message))
     }
     await exchange('before')
@@ -185,6 +196,33 @@ test('topics carry messages into and out of the tree only under a grant', () =>
     expect(next.value).toBe('again')
     expect(orders).toEqual(['granted'])
   }))
+
+test('a flush fails once for a refused message, only for its publisher, and the other subscribers have it', async () => {
+  const relay = await mesh.startActor('relay', { gateway: true })
+  const nursery = await holdNursery(relay)
+  const child = await relay.act(() => nursery.startActor('clerk', { modules: [shop] }))
+  const guest = await mesh.startActor('guest', {
+    join: await relay.act(() => invite('market', { can: 'publish tips' })),
+  })
+  const tips = topic('tips')
+  await listen(owner, 'tips')
+  const heard = await listen(stranger, 'tips')
+  const command = `greenroom grant ${relay.id} 'publish tips'`
+
+  await expect(relay.act(() => child.run(announce, 'tips', 'child'))).rejects.toThrow(command)
+  for (const [publisher, other] of [
+    [relay, guest],
+    [guest, relay],
+  ] as const) {
+    await publisher.act(() => tips.publish(publisher.name))
+    await eventually('it has arrived', () => heard.includes(publisher.name))
+    await other.act(() => tips.flush())
+    await expect(publisher.act(() => tips.flush())).rejects.toThrow(command)
+    await publisher.act(() => tips.flush())
+  }
+  expect(heard).toEqual(['child', 'relay', 'guest'])
+  for (const actor of [guest, relay]) await actor.leave()
+})
 
 // Security: Use a topic through an open root that has the right
 test('an open root does not use its topic grants for other members', () =>
@@ -208,7 +246,8 @@ test('a member logs each refused topic right once, up to a limit', () =>
     // A root learns of a subscription only once its tree has published that topic.
     const wages = Array.from({ length: MAX_TOPIC_REFUSALS + 2 }, (_, n) => `wages.${n}`)
     for (const name of ['wages', ...wages]) await owner.act(() => announce(name, 'secret'))
-    for (const message of ['one', 'two', 'three']) await stranger.act(() => announce('complaints', message))
+    for (const message of ['one', 'two', 'three'])
+      await expect(stranger.act(() => announce('complaints', message))).rejects.toThrow('shop has refused')
     const commands = ['publish complaints', 'subscribe wages'].map(
       (right) => `greenroom grant ${stranger.id} '${right}'`,
     )
@@ -248,7 +287,8 @@ test('a revocation stops busy topics, which use streams, in both directions', ()
     await exchange('streamed')
     await eventually('they have arrived', () => received.has('streamed') && bids.includes('streamed'))
     await owner.act(() => revokeGrant(id))
-    await exchange('late')
+    await owner.act(() => announceMany('offers', 'late'))
+    await expect(announceMany('bids', 'late')).rejects.toMatchObject({ code: 'NOT_DELIVERED' })
     await owner.act(() => announce('closing', 'done'))
     await closing.next()
     expect(bids).not.toContain('late')

@@ -152,6 +152,22 @@ test('topics are granted by name', async () => {
   await expect(ada.entity('room', 'lobby').watch().next()).rejects.toMatchObject({ right: 'call room#$watch' })
 })
 
+test("a reconnect is a gap in a page's topic, after the messages that came before it", async () => {
+  await using service = await openService(mesh, { authenticate: () => ({ user: 'ada', can: ['subscribe news'] }) })
+  using ada = await service.join('ada')
+  const news = ada.topic('news')
+  const resumed = Promise.withResolvers<void>()
+  await using plain = await news.subscribe()
+  await using told = await news.subscribe({ onResubscribe: resumed.resolve })
+  await north.act(() => topic('news').publish('before'))
+  expect([(await plain.next()).value, (await told.next()).value]).toEqual(['before', 'before'])
+  await mesh.act(() => endSessions('ada'))
+  await expect(plain.next()).rejects.toMatchObject({ code: 'LAGGED', missed: Infinity })
+  await resumed.promise
+  await north.act(() => topic('news').publish('after'))
+  expect([(await plain.next()).value, (await told.next()).value]).toEqual(['after', 'after'])
+})
+
 test('a view of the largest state reaches a page', async () => {
   await using service = await openService(mesh)
   using ada = await service.join('ada')
