@@ -10,6 +10,7 @@ import { decode, encode } from '../../rpc/codec/codec.ts'
 import { replaceErrors } from '../../rpc/codec/error-value.ts'
 import { hideErrors, logHidden } from '../../rpc/codec/hide-errors.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
+import { argumentFailures } from '../../rpc/streams/argument-streams.ts'
 import { explainFailure } from './explain-failure.ts'
 import type { GuestAccess } from './guest-access.ts'
 
@@ -21,8 +22,8 @@ const IN_LOG = "the service's log says why"
 /** Returns the error of a request as the page or guest may see it. */
 export function screenFailure(account: GuestAccess, functionId: string, thrown: unknown): unknown {
   const error = explainFailure(thrown)
-  // The gateway's own errors, and refusals, come before any code of the application has run.
-  if (!(error instanceof RemoteActorError) || wasRefused(error)) return error
+  // The gateway's own errors, and refusals, come before any code of the application has run. An argument's is the caller's.
+  if (!(error instanceof RemoteActorError) || wasRefused(error) || argumentFailures.has(error)) return error
   const shown = screen(account, `${functionId} in ${error.origin.name}`, error.cause)
   return shown === error.cause ? error : new RemoteActorError(error.origin, error.path, shown, '')
 }

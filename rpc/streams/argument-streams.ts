@@ -6,6 +6,9 @@ import { type CallScope, type ReadyRequest, receiveArguments } from './large-val
 import { type CallRequest, PART_FIRST_ARGUMENT } from '../wire/protocol.ts'
 import type { StreamArrivals } from './stream-arrivals.ts'
 
+/** The errors that callers' own streaming arguments have thrown here. */
+export const argumentFailures: WeakSet<RemoteActorError> = new WeakSet()
+
 /** Marks an error that a function rethrew from a streaming argument. The caller has the original. */
 export class SourceRaised extends Error {
   readonly #index: number
@@ -106,6 +109,7 @@ class ArgumentStream implements AsyncIterableIterator<unknown, undefined> {
       if (error instanceof Cancelled || isTooLarge(error)) throw error
       if (error instanceof RemoteActorError) {
         this.failure = error
+        argumentFailures.add(error)
         throw error
       }
       // A cut cancels the scope, so only a caller that broke the protocol is left.

@@ -228,8 +228,7 @@ describe.each(['cold', 'connected'])('%s', (state) => {
       })
       expect(arrived).toEqual(makeValue())
       expect(ofRefused).toBeInstanceOf(InvalidArgument)
-      // A gateway shows a page no error of the system.
-      expect(inspect(ofMissing)).toMatch(way in TAKE_STREAMS ? /ENOENT|INTERNAL_ERROR/ : /INVALID_ARGUMENT/)
+      expect(inspect(ofMissing)).toMatch(way in TAKE_STREAMS ? /ENOENT/ : /INVALID_ARGUMENT/)
       expect(inspect(ofUpload)).toMatch(way in TAKE_STREAMS ? /too large/ : /INVALID_ARGUMENT/)
       await eventually('the streams are closed', () => refused.destroyed && cancelled.destroyed)
       await expectAnswer()
