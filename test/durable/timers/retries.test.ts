@@ -200,6 +200,20 @@ test.each(['timer', 'send'])('a %s that changes the arguments of a call is parke
   expect([await notesOf('account'), await notesOf('17'), caught]).toEqual([[1], ['free'], []])
 })
 
+test('a retry may make a new call before it repeats the earlier one', async () => {
+  const fill = async (self: Notes): Promise<void> => {
+    const items = self.attempt === 1 ? ['tea'] : ['milk', 'tea']
+    await Promise.all(items.map((item) => jobs.get('cart').run(note, item)))
+    if (self.attempt === 1) decline()
+    note(self, 'done')
+  }
+  const jobs = declareJobs({ fill }, { retries: { fill: { delayMs: 0 } } })
+  const { inJob, notesOf, untilNotes } = await serve(jobs)
+  await inJob('17', (self) => self.setTimer('t', 0, fill))
+  await untilNotes('17', 1)
+  expect(await notesOf('cart')).toEqual(['tea', 'milk'])
+})
+
 test('each firing of a timer that sets itself again may pass other arguments', async () => {
   const tick = async (self: Notes): Promise<void> => {
     await jobs.get('ticks').run(note, self.state.push(0))
