@@ -6,7 +6,6 @@ import { areaLog } from '../node/actor/log.ts'
 import { HttpServer } from '../node/network/http-server.ts'
 
 /** HTTP connections to the metrics endpoint. @limit Internal */
-// Further ones are closed.
 const MAX_SCRAPERS = 16
 /** Time to send a request. A client has twice as long to read the response. @limit Internal */
 const SCRAPE_REQUEST_MS = 5_000

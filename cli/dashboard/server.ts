@@ -15,7 +15,6 @@ import { readDashboardAddress } from './read-address.ts'
 import { type DashboardOptions, Routes } from './routes.ts'
 
 /** HTTP connections to the dashboard. @limit Internal */
-// Further ones are closed.
 const MAX_DASHBOARD_CONNECTIONS = 256
 /** Milliseconds that a request may take to arrive. @limit Internal */
 const DASHBOARD_REQUEST_MS = 10_000

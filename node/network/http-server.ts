@@ -23,15 +23,24 @@ export class HttpServer extends Server {
   readonly #requestMs: number
   readonly #clients = new WeakMap<Duplex, Client>()
 
-  /** @param requestMs the time for sending a request. A client has twice as long to read a finished response. */
+  /**
+   * @param maxConnections one more closes the oldest that waits for no answer, so that idle clients lock nobody out
+   * @param requestMs the time for sending a request. A client has twice as long to read a finished response.
+   */
   constructor(maxConnections: number, requestMs: number) {
     super()
     this.#requestMs = requestMs
-    this.maxConnections = maxConnections
+    const open = new Set<Duplex>()
     this.on('connection', (socket) => {
+      open.add(socket)
+      socket.once('close', () => open.delete(socket))
       this.#clients.set(socket, { timer: undefined, responses: [] })
       this.#waitFor(socket, requestMs)
       socket.once('close', () => this.exempt(socket))
+      if (open.size <= maxConnections) return
+      const idle = open.values().find((one) => this.#clients.get(one)?.responses.length === 0)!
+      open.delete(idle)
+      idle.destroy()
     })
     // A failed accept, as when descriptors run out, must not end the process.
     this.on('error', () => {})

@@ -7,7 +7,6 @@ import { HttpServer } from '../../../node/network/http-server.ts'
 import { CommandError, EXIT } from '../../kit/command-error.ts'
 
 /** HTTP connections to `attach`. @limit Internal */
-// Further ones are closed.
 const MAX_DEVTOOLS_CONNECTIONS = 64
 /** Time to send a request to `attach`. @limit Internal */
 const DEVTOOLS_REQUEST_MS = 10_000

@@ -59,3 +59,13 @@ test('an exempt socket has no timeout', async () => {
   await eventually('the later connection times out', () => stalled.served.destroyed)
   expect(kept.served.destroyed).toBe(false)
 })
+
+test.each(['waits for an answer', 'is exempt'])('a connection that %s is not closed for a new one', async (state) => {
+  const { server, client, served, paths } = await open()
+  if (state === 'is exempt') server.exempt(served)
+  else client.write(get('/slow'))
+  await eventually('it is in use', () => state === 'is exempt' || paths.length > 0)
+  connect((server.address() as AddressInfo).port, '127.0.0.1').on('error', () => {})
+  const [surplus] = (await once(server, 'connection')) as [Socket]
+  expect([served.destroyed, surplus.destroyed]).toEqual([false, true])
+})

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { type AddressInfo, createServer } from 'node:net'
+import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { type JoinedMesh, joinMesh, onDrain } from '../../../index.ts'
@@ -60,6 +60,22 @@ test('a root without a drain is not ready from the moment that it leaves', async
   const leaving = mesh.leave()
   expect(mesh.isReady).toBe(false)
   await leaving
+})
+
+test('idle connections fail no probe, however many there are', async () => {
+  await using mesh = await joinMesh({ metrics: '127.0.0.1:0' })
+  const { port } = new URL(mesh.actor.metricsUrl!)
+  using sockets = new DisposableStack()
+  for (const sent of ['', 'GET /metrics HTTP/1.1\r\n', 'GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n']) {
+    for (let i = 0; i < 100; i++) {
+      // The server closes most of them.
+      const socket = connect(Number(port), '127.0.0.1').on('error', () => {})
+      sockets.defer(() => socket.destroy())
+      await once(socket, 'connect')
+      socket.write(sent)
+    }
+    expect(await stateOf(mesh)).toEqual(['200 ok', true, '200 ok', true])
+  }
 })
 
 test('a root whose secret the others refuse is not ready until their mounts have it too', async () => {
