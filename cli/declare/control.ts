@@ -71,7 +71,7 @@ function declare(declaration: Declaration) {
       .addOption(
         new Option(
           '--stale-code <policy>',
-          "what to do with a host whose code differs from the program's; default warn",
+          "what to do with a host whose code differs from the program's; default refuse",
         ).choices(['warn', 'refuse', 'allow']),
       )
       .passThroughOptions(),

@@ -287,6 +287,7 @@ export class ActorProcess implements Describable, Observable {
   }
 
   #startBootTimer(bootTimeoutMs: number): void {
+    this.#bootTimer?.stop()
     this.#bootTimer = new LoopTimer(bootTimeoutMs, () => {
       const how = `it was not ready within ${bootTimeoutMs} ms`
       this.#rejectBoot(withBootTimeout(new BootFailed(this.name, how), { phase: 'import', ms: bootTimeoutMs }))

@@ -105,7 +105,7 @@ export const durableFunctions: Set<string> = new Set()
 const AsyncGeneratorFunction = async function* () {}.constructor
 const byFunction = new WeakMap<AnyFunction, CalledFunction>()
 const byId = new Map<string, ExposedFunction>()
-const byNamespace = new Map<string, { module: ExposedModule; functions: Map<string, KnownFunction> }>()
+const byNamespace = new Map<string, { module: ExposedModule; functions: Map<string, KnownFunction>; at: number }>()
 const byModule = new WeakMap<object, readonly KnownFunction[]>()
 /** The ids that were exposed for several objects. Each actor serves its own instance of those. */
 const idsWithInstances = new Set<string>()
@@ -194,7 +194,7 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
     const checked = withSchemas(id, kind, call, schemas.get(call))
     entries.set(name, { id, kind, namespace, module, call: checked, declared: call, returnsValues, meta, copy })
   }
-  byNamespace.set(namespace, { module, functions: exposed })
+  byNamespace.set(namespace, { module, functions: exposed, at: Date.now() })
   for (const entry of entries.values()) byFunction.set(entry.declared, entry)
   byModule.set(module, [...entries.values()])
   recordCopy(module, () => install(module, entries))
@@ -325,6 +325,11 @@ export function exposedAs(id: string, scope?: CancelScope): ExposedFunction | un
 /** The functions of a namespace by name, if a module of this process exposes it. */
 export function exposedNamespace(namespace: string): ReadonlyMap<string, ExposedFunction> | undefined {
   return byNamespace.get(namespace)?.functions
+}
+
+/** When this process last imported a module, in milliseconds since the epoch. */
+export function exposedAt({ namespace }: ExposedModule): number {
+  return byNamespace.get(namespace)?.at ?? performance.timeOrigin
 }
 
 /** The namespaces that the module at a URL exposes in this process. */

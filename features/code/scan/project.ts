@@ -160,9 +160,7 @@ export class Project {
         return accepts(path)
       }
       const own = await this.#ownTrees.collect(entries, { secrets, follows })
-      const version = await this.#versionOf(own, platform)
-      this.#warnOfEdits(own)
-      return version
+      return await this.#versionOf(own, platform)
     }
     try {
       return await scan(() => true)
@@ -305,16 +303,6 @@ export class Project {
 
   #packageJsonOf(file: string): string {
     return join(this.#resolver.scopeOf(file)!, 'package.json')
-  }
-
-  #warnOfEdits(own: OwnTree): void {
-    const edited = [...own.files].filter(
-      ([file, { mtimeMs }]) => mtimeMs > performance.timeOrigin && !this.#warned.has(file),
-    )
-    if (edited.length === 0) return
-    for (const [file] of edited) this.#warned.add(file)
-    const others = edited.length === 1 ? '' : ` and ${edited.length - 1} more`
-    this.#warn(`${edited[0]![0]}${others} changed after this program started: hosts get the new content, so restart it`)
   }
 
   async *#read(files: readonly FileEntry[], installed: readonly PackageFile[]): AsyncGenerator<Uint8Array> {

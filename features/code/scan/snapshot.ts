@@ -14,7 +14,6 @@ const MAX_OWN_BYTES = 4 * 1_024 ** 3
 /** A file as it was at its first use. */
 export interface Pinned extends Omit<FileEntry, 'path'> {
   readonly holdsKey: boolean
-  readonly mtimeMs: number
 }
 
 /** Copies of the own files, in one temporary file. It has no name, so not even a kill leaves it behind. */
@@ -40,13 +39,13 @@ export class Snapshot {
   async pin(file: string): Promise<Pinned> {
     const known = this.#files.get(file)
     if (known !== undefined) return known
-    const { size, mode, mtimeMs } = statSync(file)
+    const { size, mode } = statSync(file)
     if (this.#length + size > MAX_OWN_BYTES)
       throw new InvalidArgument(
         `with ${file}, the files to ship exceed ${showBytes(MAX_OWN_BYTES)} (limit MAX_OWN_BYTES): ` +
           "leave large data out with '!' in greenroom.include, and put it on the hosts",
       )
-    const pinned = { ...(await this.append(piecesOf(file))), executable: isExecutable(mode), mtimeMs }
+    const pinned = { ...(await this.append(piecesOf(file))), executable: isExecutable(mode) }
     this.#files.set(file, pinned)
     return pinned
   }
@@ -61,7 +60,7 @@ export class Snapshot {
     }
     const hash = hasher.digest('hex')
     this.#offsets.set(hash, offset)
-    return { hash, size: this.#length - offset, holdsKey: keys.found, mtimeMs: 0 }
+    return { hash, size: this.#length - offset, holdsKey: keys.found }
   }
 
   has(hash: string): boolean {

@@ -3,9 +3,9 @@ import { readEnv } from '../../../node/input/environment.ts'
 import * as option from '../../../node/input/option-types.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { type Feature, settingsOf } from '../../../nursery/runtime/feature.ts'
-import { LazyState, RuntimeState } from '../../../nursery/runtime/runtime-state.ts'
+import { LazyState } from '../../../nursery/runtime/runtime-state.ts'
 import { serveWith } from '../../../rpc/functions/define-builtin.ts'
-import { shipsCode } from '../../code/feature.ts'
+import { code, shipsCode } from '../../code/feature.ts'
 import { hosting } from '../feature.ts'
 import { COMPARE_CODE } from './builtins.ts'
 import type { HostCopies } from './host-copies.ts'
@@ -14,16 +14,17 @@ import type { OwnerCheck } from './owner-check.ts'
 export interface StaleCodeFeatureOptions {
   /**
    * What to do when a host's copy of a module differs from this program's, or cannot be compared. The comparison
-   * includes your own files that the module imports. `'refuse'` warns and tries the next host, and `'allow'` compares
-   * nothing. Children and placed actors inherit it. Default `GREENROOM_STALE_CODE`, or else `'warn'`.
+   * includes your own files that the module imports. `'refuse'` warns and tries the next host, `'warn'` runs the host's
+   * copy, and `'allow'` compares nothing. Children and placed actors inherit it. Default `GREENROOM_STALE_CODE`, or else
+   * `'refuse'`.
    *
    * The comparison covers the module, and all code, JSON and WebAssembly that it reaches through imports with a literal
    * path. It includes other packages of the same workspace. It leaves out installed packages, except the one that
-   * contains the module. Line endings and a byte order mark are ignored. Shipped code, and modules that you give as
-   * strings, are not compared.
+   * contains the module. Line endings and a byte order mark are ignored. Modules that you give as strings are not
+   * compared.
    *
-   * The owner reads its own files only once, when it first uses them on a host. If you then update all machines, the
-   * running owner has the old version, and its warning tells you to restart it.
+   * The owner reads its own files only once, when it first uses them on a host. A file that was edited between the
+   * import of the module and that use counts as different, also with `ship`. Restart the owner after an update.
    *
    * `greenroom doctor`, `greenroom watch` and the dashboard mark a host with differing files as `stale`. They read that
    * from the field `staleCode` of its vitals. The mark goes away when the files match again and all actors that loaded
@@ -41,8 +42,6 @@ const policy = option.oneOf(['warn', 'refuse', 'allow'])
 
 const checks = new LazyState<OwnerCheck>(async () => (await import('./owner-check.ts')).OwnerCheck)
 const copies = new LazyState<HostCopies, [directory: string]>(async () => (await import('./host-copies.ts')).HostCopies)
-/** Set once an actor has begun a comparison beside a start. */
-const isComparing = new RuntimeState<true>()
 
 /** Compares the code that is installed on a host with the owner's. */
 export const staleCode: Feature<StaleCodeFeatureOptions, StaleCodeSettings, StaleCodeSettings> = {
@@ -54,26 +53,19 @@ export const staleCode: Feature<StaleCodeFeatureOptions, StaleCodeSettings, Stal
   inherit: (own, _runtime, sent) => ({ staleCode: (sent ?? own).staleCode }),
   placement: {
     prepare(attempt, runtime) {
-      const { staleCode: chosen = 'warn' } = settingsOf(runtime, staleCode)
+      const { staleCode: chosen = 'refuse' } = settingsOf(runtime, staleCode)
       const { modules } = attempt.spec
-      if (chosen === 'allow' || modules.every((one) => typeof one === 'string') || shipsCode(runtime, modules))
-        return undefined
-      const loading = checks.load(runtime)
-      if (chosen === 'refuse') return loading.then(async (check) => await check.requireSame(attempt))
-      // A warning need not delay the boot. `childReady` waits for it, and reports a failure to load.
-      isComparing.set(runtime, true)
-      loading.then((check) => check.begin(attempt)).catch(() => {})
-      return undefined
+      // A shipped actor passes on the very files that it runs.
+      const isPassedOn = settingsOf(runtime, code).shipped !== undefined
+      if (chosen === 'allow' || isPassedOn || modules.every((one) => typeof one === 'string')) return undefined
+      return checks.load(runtime).then(async (owner) => await owner.check(attempt, chosen, shipsCode(runtime, modules)))
     },
-    send: (child) => ({ staleCode: child.staleCode }),
+    // The last release has another default.
+    send: (child) => ({ staleCode: child.staleCode ?? 'refuse' }),
     read: (order) => (order.staleCode === undefined ? {} : { staleCode: policy(order.staleCode, 'staleCode') }),
   },
   builtins: [serveWith(copiesOf, COMPARE_CODE, (loaded, ...call) => loaded.compare(...call))],
   vitals: (runtime) => copies.of(runtime)?.vitals(),
-  childReady: ({ process }, runtime) =>
-    process.host !== undefined && isComparing.of(runtime) === true
-      ? checks.load(runtime).then(async (check) => await check.finish(process))
-      : undefined,
 }
 
 async function copiesOf(runtime: ActorRuntime): Promise<HostCopies> {

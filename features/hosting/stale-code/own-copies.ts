@@ -12,6 +12,7 @@ import { isCompared, readSource, type Source } from './read-source.ts'
 export interface OwnFile {
   /** Its real path here. */
   readonly path: string
+  readonly editedAt: number
   readonly copy: FileCopy
 }
 
@@ -43,7 +44,7 @@ export class OwnCopies {
       const source = this.#sources.get(path) ?? (await readSource(path))
       this.#sources.set(path, source)
       const name = via === undefined ? moduleName(module).name : this.#nameOf(path)
-      const from = files.push({ path, copy: { name, digest: source.digest, via } }) - 1
+      const from = files.push({ path, editedAt: source.editedAt, copy: { name, digest: source.digest, via } }) - 1
       for (const each of source.imports) {
         const file = resolver.fileOf(each, path)
         if (file === undefined || found.has(file) || !isCompared(file) || resolver.isLibrary(file)) continue

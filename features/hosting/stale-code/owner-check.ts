@@ -1,13 +1,13 @@
 import { areaLog } from '../../../node/actor/log.ts'
-import { type ActorRef, describeError, ProtocolError, showActor } from '../../../node/errors/errors.ts'
+import { setNewest } from '../../../node/async/bounded.ts'
+import { describeError, ProtocolError, showActor } from '../../../node/errors/errors.ts'
 import * as v from '../../../node/input/shapes.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { withLoopTimeout } from '../../../node/scopes/loop-timer.ts'
-import type { ActorProcess } from '../../../nursery/process/actor-process.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import type { PlacementAttempt } from '../../../nursery/runtime/feature.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
-import type { ExposedModule } from '../../../rpc/functions/exposed.ts'
+import { exposedAt, type ExposedModule } from '../../../rpc/functions/exposed.ts'
 import { statOf } from '../../code/scan/resolver.ts'
 import { COMPARE_CODE, type Difference } from './builtins.ts'
 import { OwnCopies, type OwnFile } from './own-copies.ts'
@@ -19,76 +19,60 @@ import { OwnCopies, type OwnFile } from './own-copies.ts'
 const COMPARE_TIMEOUT_MS = 30_000
 /** Files that a message names. The rest are counted. @limit Internal */
 const MAX_NAMED_FILES = 8
+/** Warnings that are remembered. An older one may be repeated. @limit Internal */
+const MAX_WARNED = 1_000
 
 const SHIP = 'ship the code (ship: true, or greenroom run --ship)'
 
 type StaleFile = OwnFile & Pick<Difference, 'mark'>
 
-interface HostState {
-  /** The mark of each file that a warning has named, by path, until the file is the same again. */
-  readonly warned: Map<string, string>
-  readonly pending: Set<Promise<unknown>>
-  /** Why the last comparison failed. */
-  failure?: string | undefined
-  hasWarnedOfFailure?: boolean
-}
-
-/** An owner's side: asks each host to compare, and warns once of each difference. */
+/** An owner's side: makes sure that a host would run the code that this program has loaded. */
 export class OwnerCheck {
   readonly #runtime: ActorRuntime
   readonly #copies = new OwnCopies()
-  readonly #hosts = new Map<string, HostState>()
+  /** The last warning for each host and its modules, until they are the same again. */
+  readonly #warned = new Map<string, string>()
 
   constructor(runtime: ActorRuntime) {
     this.#runtime = runtime
   }
 
-  /** @throws Error if the host's code differs or cannot be compared */
-  async requireSame(attempt: PlacementAttempt): Promise<undefined> {
-    const state = this.#stateOf(attempt.host)
-    const stale = await this.#compare(attempt, state)
+  /**
+   * Warns once of each difference, also if it refuses, because the next host may take the actor.
+   *
+   * @throws Error with `'refuse'`, if the host's code differs or cannot be compared
+   */
+  async check(attempt: PlacementAttempt, policy: 'warn' | 'refuse', isShipped: boolean): Promise<undefined> {
+    const modules = attempt.spec.modules.filter((one) => typeof one !== 'string')
+    const why = await this.#whyStale(attempt, modules, isShipped).catch((error: unknown) =>
+      // Shipping has read the same files, and has other limits.
+      isShipped ? undefined : `its code could not be compared with this program's: ${describeError(error)}`,
+    )
     attempt.signal.throwIfAborted()
-    if (stale?.length === 0) return undefined
-    if (stale === undefined) this.#warnOfFailure(attempt.host, state)
-    const why = stale === undefined ? `its code could not be compared: ${state.failure}` : explain(stale)
-    throw new Error(`staleCode is 'refuse', and ${why}`)
+    const key = JSON.stringify([attempt.host.id, modules.map(({ url }) => url)])
+    if (why === undefined) return void this.#warned.delete(key)
+    if (this.#warned.get(key) !== why)
+      this.#runtime.scope.run(() => areaLog('nursery').warn(`host ${showActor(attempt.host)}: ${why}`))
+    setNewest(this.#warned, key, why, MAX_WARNED)
+    if (policy === 'refuse') throw new Error(`${why}. To run it all the same, set staleCode: 'allow'`)
+    return undefined
   }
 
-  /** Compares while the actor boots. */
-  begin(attempt: PlacementAttempt): void {
-    const state = this.#stateOf(attempt.host)
-    const compared: Promise<unknown> = this.#compare(attempt, state).finally(() => state.pending.delete(compared))
-    state.pending.add(compared)
-  }
-
-  /** Lets the warning come before the actor's first result. A host that starts nothing needs no word of a failure. */
-  async finish({ host, exited }: ActorProcess): Promise<void> {
-    const state = this.#stateOf(host!)
-    await Promise.race([Promise.all(state.pending), exited])
-    this.#warnOfFailure(host!, state)
-  }
-
-  /** Returns the files that differ, or undefined after a failure. */
-  async #compare(attempt: PlacementAttempt, state: HostState): Promise<StaleFile[] | undefined> {
+  async #whyStale(
+    attempt: PlacementAttempt,
+    modules: ExposedModule[],
+    isShipped: boolean,
+  ): Promise<string | undefined> {
     const stale = new Map<string, StaleFile>()
-    const compare = async (module: ExposedModule): Promise<OwnFile[]> => {
+    for (const module of modules) {
       const files = await this.#copies.filesOf(module)
-      for (const { file, mark } of files.length === 0 ? [] : await this.#ask(attempt, module, files))
+      const edited = files.find(({ editedAt }) => editedAt > exposedAt(module))
+      if (edited !== undefined) return restartFor(edited)
+      if (isShipped || files.length === 0) continue
+      for (const { file, mark } of await this.#ask(attempt, module, files))
         stale.set(files[file]!.path, { ...files[file]!, mark })
-      return files
     }
-    try {
-      const compared = await Promise.all(attempt.spec.modules.filter((one) => typeof one !== 'string').map(compare))
-      for (const { path } of compared.flat()) if (!stale.has(path)) state.warned.delete(path)
-    } catch (error) {
-      if (!attempt.signal.aborted) state.failure = describeError(error)
-      return undefined
-    }
-    state.failure = undefined
-    const news = [...stale.values()].filter(({ path, mark }) => state.warned.get(path) !== mark)
-    for (const { path, mark } of news) state.warned.set(path, mark)
-    if (news.length > 0) this.#warn(attempt.host, explain(news))
-    return [...stale.values()]
+    return stale.size === 0 ? undefined : explain([...stale.values()])
   }
 
   async #ask(
@@ -107,23 +91,10 @@ export class OwnerCheck {
     const shape = v.list(v.object({ file: v.integer(0, files.length - 1), mark: v.text(0, 64) }), files.length)
     return v.read(shape, answer, (why) => new ProtocolError(`its answer is malformed: ${why}`))
   }
+}
 
-  #stateOf({ id }: ActorRef): HostState {
-    const { registry } = this.#runtime.discovery.state
-    for (const known of this.#hosts.keys())
-      if (known !== id && registry.get(known) === undefined) this.#hosts.delete(known)
-    return this.#hosts.getOrInsertComputed(id, () => ({ warned: new Map(), pending: new Set() }))
-  }
-
-  #warnOfFailure(host: ActorRef, state: HostState): void {
-    if (state.failure !== undefined && state.hasWarnedOfFailure !== true)
-      this.#warn(host, `its code could not be compared with this program's, and may be stale: ${state.failure}`)
-    state.hasWarnedOfFailure = state.failure !== undefined
-  }
-
-  #warn(host: ActorRef, message: string): void {
-    this.#runtime.scope.run(() => areaLog('nursery').warn(`host ${showActor(host)}: ${message}`))
-  }
+function restartFor({ copy }: OwnFile): string {
+  return `${copy.name} has changed here since this program started, so restart the program`
 }
 
 function explain(stale: readonly StaleFile[]): string {
@@ -134,6 +105,6 @@ function explain(stale: readonly StaleFile[]): string {
   const cure =
     edited === undefined
       ? `Copy the files there, or ${SHIP}. If the host has the newer code, update this program`
-      : `${edited.copy.name} has changed here since this program started, so restart the program. If the host's copy is old too, copy the file there, or ${SHIP}`
+      : `${restartFor(edited)}. If the host's copy is old too, copy the file there, or ${SHIP}`
   return `its code differs from this program's in ${names.join(', ')}${more}. ${cure}`
 }

@@ -14,6 +14,8 @@ export interface Source {
   readonly imports: readonly Import[]
   /** When it was written or put in its place. Unlike the time of modification, no copy preserves it. */
   readonly changedAt: number
+  /** When its content was written. A new link or mode does not move it, and a copy cannot put it into the future. */
+  readonly editedAt: number
 }
 
 /** By digest and extension, because reading a file costs far less than finding its imports. */
@@ -27,17 +29,18 @@ export function isCompared(file: string): boolean {
 /** @throws if the file cannot be read */
 export async function readSource(file: string): Promise<Source> {
   await pace()
-  const { size, ctimeMs: changedAt } = statSync(file)
-  if (size > MAX_COMPARED_BYTES) return { digest: String(size), imports: [], changedAt }
+  const { size, ctimeMs: changedAt, mtimeMs } = statSync(file)
+  const times = { changedAt, editedAt: Math.floor(Math.min(changedAt, mtimeMs)) }
+  if (size > MAX_COMPARED_BYTES) return { digest: String(size), imports: [], ...times }
   // Latin-1 keeps every byte, also of a file that is not UTF-8.
   const text = readFileSync(file, 'latin1')
     .replace(/^\u00EF\u00BB\u00BF/, '')
     .replaceAll('\r\n', '\n')
   const digest = createHash('sha256').update(text, 'latin1').digest('base64url')
-  if (!isCode(file)) return { digest, imports: [], changedAt }
+  if (!isCode(file)) return { digest, imports: [], ...times }
   const key = digest + extname(file)
   const imports = knownImports.get(key) ?? (await findImports(Buffer.from(text, 'latin1').toString(), file)).imports
   if (knownImports.size > MAX_COMPARED_FILES) knownImports.clear()
   // A specifier is a slice, which would keep the file's whole text in memory.
-  return { digest, imports: knownImports.getOrInsertComputed(key, () => structuredClone(imports)), changedAt }
+  return { digest, imports: knownImports.getOrInsertComputed(key, () => structuredClone(imports)), ...times }
 }

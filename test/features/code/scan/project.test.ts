@@ -332,14 +332,6 @@ describe('versions', () => {
     expect((await contentOf(other!, 'large.json')).equals(large)).toBe(true)
   })
 
-  test('a file that is newer than the process gives one warning', async () => {
-    const layout = layoutOf(files)
-    writeFileSync(join(layout.folder, 'b.ts'), 'new')
-    const project = layout.open()
-    for (const platform of [ownPlatform(), OTHER]) await project.version([join(layout.folder, 'main.ts')], platform)
-    expect(layout.warnings).toEqual([expect.stringContaining('b.ts changed after this program started')])
-  })
-
   test('reading a package fails once its content has changed, but not after the same was installed again', async () => {
     const layout = layoutOf(files)
     const version = await layout.scan()

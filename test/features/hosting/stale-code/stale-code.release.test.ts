@@ -96,9 +96,9 @@ test('run --stale-code reaches children and placed actors, and a wrong word is r
   await run(async () => {
     await using _alpha = await startHost('alpha', checkOut({ ...files, ...OLD_TAX }))
     await using _beta = await startHost('beta', checkOut(files))
-    expect(await greenroom('run', ...MESH, '--stale-code', 'refuse', main)).toMatchObject({
+    expect(await greenroom('run', ...MESH, main)).toMatchObject({
       code: 1,
-      stderr: expect.stringMatching(/alpha.*staleCode is 'refuse'/),
+      stderr: expect.stringMatching(/alpha.*differs/),
     })
     expect(await greenroom('run', ...MESH, '--stale-code', 'allow', main)).toEqual({
       code: 0,

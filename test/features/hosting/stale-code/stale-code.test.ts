@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs'
+import { rmSync, statSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { expect, test } from 'vitest'
@@ -43,7 +43,7 @@ test('an owner warns once for each difference, names host and files, and sees th
   const { shop } = await importShop(checkOut(files))
   const windows = Object.entries(files).map(([path, text]) => [path, `\uFEFF${text.replaceAll('\n', '\r\n')}`])
   const there = checkOut({ ...Object.fromEntries(windows), 'node_modules/zoo/index.js': '// another version' })
-  await using mesh = await openTestMesh()
+  await using mesh = await openTestMesh({ staleCode: 'warn' })
   await host(mesh, 'alpha', there)
   await place(mesh, shop, 'alpha')
   expect(log).toEqual([])
@@ -55,7 +55,7 @@ test('an owner warns once for each difference, names host and files, and sees th
   ])
   rmSync(join(there, 'lib/tax.js'))
   await place(mesh, shop, 'alpha')
-  expect(log.splice(0)).toEqual([expect.stringContaining(' in shop/lib/tax.js (missing).')])
+  expect(log.splice(0)).toEqual([expect.stringContaining('shop/lib/tax.js (missing).')])
 
   write(there, files)
   await place(mesh, shop, 'alpha')
@@ -67,7 +67,7 @@ test('an owner warns once for each difference, names host and files, and sees th
 test('a module is compared where it is an installed package, on either side', async () => {
   const [files, log] = [shopFiles(), captureLog()]
   const there = install(files)
-  await using mesh = await openTestMesh()
+  await using mesh = await openTestMesh({ staleCode: 'warn' })
   await host(mesh, 'alpha', there)
   const { shop } = await importShop(checkOut(files))
   await place(mesh, shop, 'alpha')
@@ -87,7 +87,7 @@ test('an owner compares the code that it runs, and says to restart once its file
   const [files, log] = [shopFiles(), captureLog()]
   const [here, there] = [checkOut(files), checkOut(files)]
   const { shop } = await importShop(here)
-  await using mesh = await openTestMesh()
+  await using mesh = await openTestMesh({ staleCode: 'warn' })
   await host(mesh, 'alpha', there)
   await place(mesh, shop, 'alpha')
   write(here, { 'lib/tax.js': 'export const tax = 3' })
@@ -98,11 +98,39 @@ test('an owner compares the code that it runs, and says to restart once its file
   expect(log).toEqual([expect.stringMatching(/tax.js has changed here since this program started, so restart/)])
 })
 
-test("'refuse' tries the next host, a pool returns to a fixed one, and 'allow' and strings compare nothing", async () => {
+test.each([false, true])('an edit after the import is refused, with ship: %s', async (ship) => {
+  const files = shopFiles()
+  captureLog()
+  const here = checkOut(files)
+  const { shop } = await importShop(here)
+  const importedAt = Date.now()
+  await eventually('the edit is newer', () => {
+    write(here, OLD_TAX)
+    return statSync(join(here, 'lib/tax.js')).mtimeMs > importedAt + 1
+  })
+  await using mesh = await openTestMesh({ mesh: 'shop', ship })
+  const directory = checkOut({ ...files, ...OLD_TAX })
+  await mesh.startActor('alpha', { allowSpawn: { directory }, allowCode: ship, ship: false })
+  await expect(place(mesh, shop, 'alpha')).rejects.toThrow(/shop\/lib\/tax.js has changed .* restart/)
+})
+
+test('a file whose time lies in the future is no edit', async () => {
+  const [files, log] = [shopFiles(), captureLog()]
+  const here = checkOut(files)
+  const tomorrow = new Date(Date.now() + 86_400_000)
+  utimesSync(join(here, 'lib/tax.js'), tomorrow, tomorrow)
+  const { shop } = await importShop(here)
+  await using mesh = await openTestMesh()
+  await host(mesh, 'alpha', checkOut(files))
+  expect(await place(mesh, shop, 'alpha')).toBe('alpha')
+  expect(log).toEqual([])
+})
+
+test("by default the next host is tried, a pool returns to a fixed one, and 'allow' and strings compare nothing", async () => {
   const [files, log] = [shopFiles(), captureLog()]
   const { shop } = await importShop(checkOut(files))
   const there = checkOut({ ...files, ...OLD_TAX })
-  await using mesh = await openTestMesh({ staleCode: 'refuse' })
+  await using mesh = await openTestMesh()
   await host(mesh, 'alpha', there)
   await host(mesh, 'beta', checkOut(files))
   expect(await place(await mesh.startActor('careless', { staleCode: 'allow' }), shop, 'alpha')).toBe('alpha')
@@ -110,7 +138,7 @@ test("'refuse' tries the next host, a pool returns to a fixed one, and 'allow' a
   expect(await place(mesh, './other.js', 'alpha')).toBe('alpha')
   expect(log).toEqual([])
 
-  await expect(place(mesh, shop, 'alpha')).rejects.toThrow(/alpha.*staleCode is 'refuse'.*shop\/lib\/tax.js/)
+  await expect(place(mesh, shop, 'alpha')).rejects.toThrow(/alpha.*differs.*shop\/lib\/tax.js.*--ship/)
   await mesh.act(() =>
     openPool({ modules: [shop], on: ['alpha', 'beta'], size: 2 }, async (pool) => {
       const hosts = (): string => String(pool.workers.map((worker) => worker.hostingRoot!.name).toSorted())
@@ -129,11 +157,11 @@ test("a host's vitals list a difference until the files are the same and the old
   captureLog()
   const { shop } = await importShop(checkOut(files))
   const there = checkOut({ ...files, ...OLD_TAX })
-  await using mesh = await openTestMesh()
+  await using mesh = await openTestMesh({ staleCode: 'warn' })
   const alpha = await host(mesh, 'alpha', there)
   const lists = async (stale: unknown): Promise<boolean> =>
     await eventually('the vitals follow', async () => isDeepStrictEqual(await staleCodeOf(mesh, alpha), stale))
-  const owner = await mesh.startActor('laptop')
+  const owner = await mesh.startActor('laptop', { staleCode: 'warn' })
   const stale = {
     owner: { name: 'laptop', id: owner.id },
     module: 'shop/shop.js',
@@ -165,7 +193,7 @@ test('a root compares with its own hosting directory, and with a host that has g
   const [files, log] = [shopFiles(), captureLog()]
   const { shop } = await importShop(checkOut(files))
   const allowSpawn = { directory: checkOut({ ...files, ...OLD_TAX }) }
-  await using mesh = await openTestMesh({ mesh: 'shop', allowSpawn })
+  await using mesh = await openTestMesh({ mesh: 'shop', allowSpawn, staleCode: 'warn' })
   const alpha = await mesh.startActor('alpha', { allowSpawn, grants: 'required' })
   const to = await mesh.act(machineId)
   await alpha.act(() => issueGrant({ to, can: 'spawn' }))
@@ -208,7 +236,7 @@ test('a pool logs each new reason why a worker does not start, and names the hos
   const [files, log] = [shopFiles(), captureLog()]
   const { shop } = await importShop(checkOut(files))
   const there = checkOut({ ...files, ...OLD_TAX })
-  await using mesh = await openTestMesh({ staleCode: 'refuse' })
+  await using mesh = await openTestMesh()
   await host(mesh, 'alpha', there)
   await host(mesh, 'beta', checkOut(files))
   const failures = (): string[] => log.filter((line) => line.includes('a worker failed to start on alpha'))

@@ -4,8 +4,8 @@ import { type Program, startProgram } from '../../../../support/program.ts'
 
 const program = new URL('../../../../nursery/fixtures/host-program.ts', import.meta.url)
 
-/** The options of an owner in the mesh of these hosts. */
-export const OWNER = { mesh: 'placement', name: 'laptop', profile: 'wan' } as const
+/** The options of an owner in the mesh of these hosts. It also runs code that differs. */
+export const OWNER = { mesh: 'placement', name: 'laptop', profile: 'wan', staleCode: 'warn' } as const
 
 /** Starts a hosting root in a folder, and waits until the current actor knows it. Disposal stops it gracefully. */
 export async function startHost(name: string, cwd: string): Promise<Program> {
