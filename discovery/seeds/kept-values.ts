@@ -6,7 +6,7 @@ import { MAX_TERM_OFFSET } from '../core/state/term-offset.ts'
 import { isProfileName, type ProfileName } from '../records/profile.ts'
 
 /** Maximum size of such a file. @limit Internal */
-const MAX_KEPT_VALUE_BYTES = 64
+const MAX_KEPT_VALUE_BYTES = 128
 
 /** The mesh's profile, as another machine last told it. */
 export async function readKeptProfile(path: string): Promise<ProfileName | undefined> {

@@ -11,11 +11,13 @@ import {
   ENTITY_MARK,
   ENTITY_PROBE,
   ENTITY_QUEUE,
+  ENTITY_STORES,
   ENTITY_TIMERS,
 } from '../kind/builtins.ts'
 import { kinds } from '../kind/kind.ts'
 import type { FeedChange, FeedNews } from '../kind/protocol.ts'
 import { replicaState } from '../replica/replica-state.ts'
+import { recall, rememberStores } from '../routing/store-memory.ts'
 import { haltForCheck, isBeingChecked } from '../workflow/check/trial-channel.ts'
 import type { EntityClient } from './client.ts'
 import type { GatewayEntities } from './gateway-entities.ts'
@@ -35,6 +37,9 @@ export const entities: Feature = {
     serve(ENTITY_FEED, serveFeed),
     serve(ENTITY_PROBE, serveProbe),
     serve(ENTITY_MARK, (runtime: ActorRuntime, peer, id) => replicaState.of(runtime)?.hasMark(peer, id) ?? null),
+    serve(ENTITY_STORES, ({ options }: ActorRuntime, _peer, names) =>
+      Array.fromAsync(names, (kind) => recall(options.mesh, kind)),
+    ),
     serve(
       ENTITY_TIMERS,
       (runtime: ActorRuntime, peer, news) => replicaState.of(runtime)?.receiveTimerNotices(peer, news) ?? false,
@@ -44,7 +49,7 @@ export const entities: Feature = {
     ),
     serve(ENTITY_QUEUE, (runtime: ActorRuntime, peer, news) => replicaState.of(runtime)?.takeHints(peer, news)),
   ],
-  start: () => ({ attach: offerToGateways, afterSync: serveKinds }),
+  start: (_, actor) => ({ onDiscovery: rememberStores(actor), attach: offerToGateways, afterSync: serveKinds }),
   afterSetup: (runtime) => replicaState.of(runtime)?.join(),
   vitals: (runtime) => replicaState.of(runtime)?.vitals(),
 }

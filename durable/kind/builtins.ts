@@ -1,3 +1,4 @@
+import { MAX_MODULES } from '../../discovery/records/overflow.ts'
 import * as option from '../../node/input/option-types.ts'
 import { defineBuiltin, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
 import type { FeedChange, FeedNews } from './protocol.ts'
@@ -42,6 +43,14 @@ export const ENTITY_MARK = defineBuiltin({
   needs: 'membership',
   args: [['id', option.string(64)]],
   result: returns<boolean | null>(),
+})
+
+/** Returns the id of the store that this machine remembers for each kind, or an empty string. */
+export const ENTITY_STORES = defineBuiltin({
+  name: 'entityStores',
+  needs: 'membership',
+  args: [['kinds', option.list(option.string(64), MAX_MODULES)]],
+  result: returns<string[]>(),
 })
 
 /** Names a timer or send in the store. */

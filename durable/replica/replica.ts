@@ -51,6 +51,7 @@ import { readAsUser, refuseClosed } from '../transaction/user-access.ts'
 import type { Runs } from '../workflow/runs.ts'
 import { findCycle } from './cycles.ts'
 import { FailingTimers, failureStats } from './failing-timers.ts'
+import { refuseEmptyStore } from './former-stores.ts'
 import { heldKeys } from './held-keys.ts'
 import { listPage, listPageFor } from './list-page.ts'
 import { hasMark } from './marks.ts'
@@ -101,6 +102,8 @@ export class Replica {
     const urls = served.map(({ meta }) => meta.url)
     const schedulers = await schedulersOf(served)
     const replica = new Replica(runtime, served, directory, schedulers, await ReplicaStore.open(runtime, urls))
+    for (const { name } of served) replica.#requireSameStore(name)
+    await refuseEmptyStore(runtime, replica.store, [...replica.#served.keys()])
     if (served.some(({ hasLimits }) => hasLimits)) await replica.#timers.loadLimits()
     await replica.#openFields(served.filter(({ fields }) => fields !== undefined))
     await replica.#openRuns(served.filter(({ workflow }) => workflow !== undefined))

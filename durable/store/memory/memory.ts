@@ -17,7 +17,7 @@ import { isWork } from '../timer-status.ts'
 import { maySwap } from '../timer-swap.ts'
 
 class Data {
-  readonly id = randomUUID()
+  readonly id = `memory-${randomUUID()}`
   readonly rows = new Map<string, StoredRow>()
   readonly fields = new Map<string, StoredFields>()
   /** By path, then by name. */
