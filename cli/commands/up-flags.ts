@@ -1,19 +1,24 @@
-// The flags of `up`. It remembers none, but says which ones it had, because a root without --allow-spawn looks healthy.
+// The flags of `up`. It reuses none, but refuses to drop those that guard the host or its data.
+import { existsSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
-import { showStore } from '../../durable/store/store-url.ts'
+import { recallHostStore, rememberHostStore, requireReplaced } from '../../durable/routing/store-memory.ts'
+import { openSchema, openStore } from '../../durable/store/open-store.ts'
+import { defaultStore, showStore } from '../../durable/store/store-url.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError } from '../../node/errors/errors.ts'
-import { openPrivateDirectory, readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
+import { openPrivateDirectory, replacePrivateFile } from '../../node/files/private-files.ts'
 import { isHostAddress } from '../../node/input/is-host-address.ts'
 import * as v from '../../node/input/shapes.ts'
 import { badOption } from '../kit/command-error.ts'
 import { readDashboardAddress } from '../dashboard/read-address.ts'
 import type { MembershipOptions } from '../declare/membership.ts'
-import { visible } from '../kit/output/text.ts'
 
 const FILE = 'up-flags.json'
-const MAX_FILE_BYTES = 64 * 1024
+/** How long `up` waits for the id of its store. It then leaves the comparison to the replicas. @limit Internal */
+const STORE_ID_MS = 5_000
 /** They choose the mesh or concern one start only. An invitation must not be stored. */
 const NOT_SETTINGS = new Set(['mesh', 'context', 'json', 'detach', 'join'])
 const DEFAULTS: Readonly<Record<string, unknown>> = { port: 4001, history: true }
@@ -48,45 +53,54 @@ export function upArguments(options: MembershipOptions['up']): string[] {
   })
 }
 
-/** What to say if the last start had flags that this one lacks. */
-export async function describeDroppedFlags(
-  mesh: string,
-  options: MembershipOptions['up'],
-): Promise<string | undefined> {
-  const given = new Set(flagsOf(options).map(([flag]) => flag))
-  // This flag implies the other.
-  if (given.has('--allow-code')) given.add('--allow-spawn')
-  const dropped = (await readFlags(mesh)).filter(([flag]) => !given.has(flag))
-  if (dropped.length === 0) return undefined
-  return `the last start also had ${visible(dropped.flatMap(withoutPassword).join(' '))}; this one runs without`
+/**
+ * Refuses a start that would open the host or change its store unasked. Returns the id of its store, if that is known.
+ *
+ * @throws CommandError `BAD_OPTION`, or GreenroomError `STORE_MISMATCH`
+ */
+export async function checkRestart(mesh: string, { grants, store }: MembershipOptions['up']): Promise<string> {
+  const last = await readFlags(mesh)
+  if (grants === undefined && last?.get('--grants') === 'required')
+    throw badOption('the last start had --grants required: give it again, or --grants open to serve all members')
+  const url = store ?? defaultStore(mesh)
+  const lastUrl = last && showStore(last.get('--store') ?? defaultStore(mesh))
+  const { id: remembered, isOfUrl } = await recallHostStore(mesh, url)
+  const id = await waitAtMost(STORE_ID_MS, findId(url, isOfUrl))
+  // The last start may have stored no id. Only a file can be opened without the hidden parts of its URL.
+  const lastId = remembered || (lastUrl?.startsWith('sqlite:') === true && (await findId(lastUrl, false)))
+  const former = lastId || (store === undefined && lastUrl !== url && lastUrl) || ''
+  if (id === undefined) return lastId || ''
+  if (former !== '' && former !== id)
+    requireReplaced(former, `${showStore(url)} is not the store that the last start had at ${lastUrl ?? 'its URL'}`)
+  return id
+}
+
+/** An empty string if there is no store at the URL. Undefined if only a replica can tell. */
+async function findId(url: string, isAsBefore: boolean): Promise<string | undefined> {
+  if (url.startsWith('file:')) return undefined
+  if (url === 'memory:') return ''
+  // The file of the last start may be on a disk that is mounted later.
+  if (url.startsWith('sqlite:') && !existsSync(url.slice('sqlite:'.length))) return isAsBefore ? undefined : ''
+  try {
+    await using schema = await openSchema(url, { create: false })
+    if ((await schema.applied()) === 0) return ''
+    await using store = await openStore(url, { create: false })
+    return store.id
+  } catch (error) {
+    areaLog('store').info(`the store is checked when a replica starts, because ${describeError(error)}`)
+    return undefined
+  }
 }
 
 /** The root works without this, so a failure is only logged. */
-export async function storeFlags(mesh: string, options: MembershipOptions['up']): Promise<void> {
+export async function storeFlags(mesh: string, { grants, store }: MembershipOptions['up'], id: string): Promise<void> {
+  const flags = [grants && ['--grants', grants], store && ['--store', showStore(store)]].filter(Boolean)
   try {
-    const folder = await openPrivateDirectory(meshPaths(mesh).kept)
-    await replacePrivateFile(join(folder, FILE), JSON.stringify(flagsOf(options)))
+    await replacePrivateFile(join(await openPrivateDirectory(meshPaths(mesh).kept), FILE), JSON.stringify(flags))
+    await rememberHostStore(mesh, store ?? defaultStore(mesh), id)
   } catch (error) {
     areaLog('discovery').info(`the flags of this start could not be stored: ${describeError(error)}`)
   }
-}
-
-/** A stored `--store` may still have its password, if the URL was misspelt. */
-function withoutPassword(words: readonly string[]): readonly string[] {
-  const [flag, url] = words
-  return flag === '--store' && url !== undefined ? [flag, showStore(url)] : words
-}
-
-/** Each flag with its values in one word, for messages. */
-function flagsOf(options: MembershipOptions['up']): string[][] {
-  const { store, profile, ...others } = options
-  // Leaving out `--profile lan` seldom changes anything.
-  const shown = {
-    ...others,
-    ...(store && { store: showStore(store) }),
-    ...(profile && profile !== 'lan' && { profile }),
-  }
-  return settingsOf(shown).map(([flag, values]) => (values === undefined ? [flag] : [flag, [values].flat().join()]))
 }
 
 /** Each flag that is not at its default, with its value or values if it takes any. */
@@ -99,12 +113,11 @@ function settingsOf(options: MembershipOptions['up']): [flag: string, values?: s
   })
 }
 
-/** A missing or damaged file counts as no flags. */
-async function readFlags(mesh: string): Promise<readonly (readonly string[])[]> {
-  try {
-    const bytes = await readPrivateFile(join(meshPaths(mesh).kept, FILE), MAX_FILE_BYTES)
-    return v.tryRead(v.list(v.list(v.string, Infinity, 1)), JSON.parse(new TextDecoder().decode(bytes))) ?? []
-  } catch {
-    return []
-  }
+/** Undefined before the first start. A damaged file may have required grants. */
+async function readFlags(mesh: string): Promise<Map<string | undefined, string | undefined> | undefined> {
+  // A start that cannot read the state directory has stored nothing there either.
+  const text = await readFile(join(meshPaths(mesh).kept, FILE), 'utf8').catch(() => undefined)
+  if (text === undefined) return undefined
+  const flags = v.tryReadJson(v.list(v.list(v.string)), text) ?? [['--grants', 'required']]
+  return new Map(flags.map(([flag, value]) => [flag, value]))
 }

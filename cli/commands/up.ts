@@ -24,7 +24,7 @@ import { residentRootStatus } from '../../startup/root/resident-root.ts'
 import { benchService } from '../kit/mesh/bench-service.ts'
 import { chooseMesh, type MeshChoice } from '../kit/mesh/choose-mesh.ts'
 import { rememberRoots } from '../kit/mesh/remember-roots.ts'
-import { checkUpOptions, describeDroppedFlags, isHosting, storeFlags, upArguments } from './up-flags.ts'
+import { checkRestart, checkUpOptions, isHosting, storeFlags, upArguments } from './up-flags.ts'
 import { LOG_VARIABLE, rotateLogIfDetached } from './up-log.ts'
 import { notifyWhenServing, type Restart, restartWhenReplaced, takeNotifySocket } from './up-service.ts'
 import { CommandError, EXIT, type ExitCode } from '../kit/command-error.ts'
@@ -71,15 +71,15 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
   checkUpOptions(options)
   // Checked before an invitation is used up.
   const store = givenStore(options.store)
-  // A store from the environment counts like the flag, both in this start's notes and in the next one's.
+  // A store from the environment counts like the flag.
   const settings: MembershipOptions['up'] = { ...options, ...(store && { store }) }
+  if (options.dryRun === true) return void (await checkRestart(chooseMesh(options), settings))
   const invitation = options.join === undefined ? undefined : await givenInvitation(options.join)
   const mesh = invitation === undefined ? chooseMesh(options) : await joinFirst(invitation, options)
   const { pid, hasSecret } = await residentRootStatus(mesh)
   if (pid !== undefined) throw alreadyUp(pid, mesh)
   const notStarted = options.allowCode === true ? undefined : await describeNotStarted(mesh)
-  for (const note of [await describeDroppedFlags(mesh, settings), notStarted, describeUnusableStore(store)])
-    if (note !== undefined) openOutput(false).note(note)
+  for (const note of [notStarted, describeUnusableStore(store)]) if (note !== undefined) openOutput(false).note(note)
   if (options.detach === true) await upInBackground(mesh, !hasSecret, invitation, options)
   else await upHere(mesh, !hasSecret, settings, { mesh, flags: upArguments(options), env })
 }
@@ -98,6 +98,7 @@ async function upHere(
   options: MembershipOptions['up'],
   restart: Restart,
 ): Promise<void> {
+  const storeId = await checkRestart(mesh, options)
   const notifySocket = takeNotifySocket()
   // The output of deployments passes through here. A full disk or a closed pipe must not end them with the root.
   process.stderr.on('error', () => {})
@@ -110,7 +111,7 @@ async function upHere(
     const { name, id, addresses, signal, metricsUrl, gatewayAddresses: gateway } = currentActor()
     if (options.allowCode === true) await restartWhenReplaced(currentRuntime(), restart)
     await recordAddress(peer, isNamedAfterHost)
-    await storeFlags(mesh, options)
+    await storeFlags(mesh, options, storeId)
     const open = addresses.filter((one) => !one.startsWith('/unix/') || isSp(one))
     const metrics = metricsUrl === undefined ? {} : { metrics: metricsUrl }
     const report: UpReport = {

@@ -39,7 +39,9 @@ function declare(declaration: Declaration) {
         'greenroom up --gateway :4002',
         'greenroom up --allow-spawn --max-actors 8 --tag gpu',
       ]),
-    ).option('--detach', 'runs in the background once started'),
+    )
+      .option('--detach', 'runs in the background once started')
+      .option('--dry-run', "only checks that the start would keep the last one's --grants and store"),
     install: withRootOptions(
       declaration.ofMesh('install', "runs 'up' as a systemd service, or applies other flags or a new package to it", [
         'sudo greenroom install --tag web --allow-code --proxy',

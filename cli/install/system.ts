@@ -48,9 +48,9 @@ export function run(...command: readonly string[]): string {
 }
 
 /** Runs this command as the host's user, with the host's files. */
-export function attemptAsHost(args: readonly string[], input = ''): Ran {
+export function attemptAsHost(args: readonly string[], input = '', variables = {}): Ran {
   const account = openHostFolders()
-  const env = { PATH: process.env['PATH'], HOME: HOME_FOLDER, ...HOST_VARIABLES }
+  const env = { PATH: process.env['PATH'], HOME: HOME_FOLDER, ...HOST_VARIABLES, ...variables }
   return attempt([...ownProgram(), ...args], { ...account, env, input })
 }
 

@@ -51,7 +51,7 @@ import { readAsUser, refuseClosed } from '../transaction/user-access.ts'
 import type { Runs } from '../workflow/runs.ts'
 import { findCycle } from './cycles.ts'
 import { FailingTimers, failureStats } from './failing-timers.ts'
-import { refuseEmptyStore } from './former-stores.ts'
+import { refuseChangedHostStore, refuseEmptyStore } from './former-stores.ts'
 import { heldKeys } from './held-keys.ts'
 import { listPage, listPageFor } from './list-page.ts'
 import { hasMark } from './marks.ts'
@@ -104,6 +104,7 @@ export class Replica {
     const replica = new Replica(runtime, served, directory, schedulers, await ReplicaStore.open(runtime, urls))
     for (const { name } of served) replica.#requireSameStore(name)
     await refuseEmptyStore(runtime, replica.store, [...replica.#served.keys()])
+    await refuseChangedHostStore(runtime, replica.store)
     if (served.some(({ hasLimits }) => hasLimits)) await replica.#timers.loadLimits()
     await replica.#openFields(served.filter(({ fields }) => fields !== undefined))
     await replica.#openRuns(served.filter(({ workflow }) => workflow !== undefined))

@@ -47,6 +47,16 @@ async function remember(mesh: string, kind: string, id: string): Promise<void> {
   if (id !== (await recall(mesh, kind))) await writeLine(filesOf(mesh, kind), id)
 }
 
+/** The id of the resident root's store, or an empty string, and whether that root was started with this URL. */
+export async function recallHostStore(mesh: string, url: string): Promise<{ id: string; isOfUrl: boolean }> {
+  const [digest, id = ''] = (await readLine(join(meshPaths(mesh).kept, 'host-store'))).split(' ')
+  return { id, isOfUrl: digest === hash('sha256', url, 'base64') }
+}
+
+export async function rememberHostStore(mesh: string, url: string, id: string): Promise<void> {
+  await writeLine([join(meshPaths(mesh).kept, 'host-store')], `${hash('sha256', url, 'base64')} ${id}`)
+}
+
 /**
  * Refuses to give up a store, unless the operator has named it. So a variable that is left in place allows no later change.
  *
@@ -54,7 +64,7 @@ async function remember(mesh: string, kind: string, id: string): Promise<void> {
  */
 export function requireReplaced(former: string, problem: string): void {
   if (`,${readEnv('GREENROOM_REPLACE_STORE')},`.includes(`,${former},`)) return
-  const cure = `give the earlier store as 'store' or GREENROOM_STORE, which across machines must be PostgreSQL. To go on without its data, or after 'greenroom entities export' and 'import', set GREENROOM_REPLACE_STORE=${former}`
+  const cure = `give the earlier store with --store, GREENROOM_STORE or the option 'store'. Across machines it must be PostgreSQL. To go on without its data, or after 'greenroom entities export' and 'import', set GREENROOM_REPLACE_STORE=${former}`
   throw new GreenroomError('STORE_MISMATCH', `${problem}: ${cure}`)
 }
 

@@ -65,6 +65,8 @@ test.skipIf(whyNoSystemd() !== undefined)(
     const pid = await rootPid(alpha)
     expect((await install(alpha)).steps).toEqual([])
     expect(await errorCode(alpha, 'sudo greenroom install --metrics :9464')).toBe('BAD_OPTION')
+    const otherStore = 'sudo greenroom install --allow-code --store sqlite:/var/lib/greenroom/other.db'
+    expect((await alpha.attempt(otherStore)).stderr).toMatch(/nothing was changed.*GREENROOM_REPLACE_STORE=/s)
     expect(await rootPid(alpha)).toBe(pid)
 
     const failIfBroken = `[Service]\nExecStartPre=sh -c '! grep -q broken /etc/systemd/system/${UNIT}.service'\n`

@@ -9,8 +9,8 @@ import { checkUpOptions, isHosting } from '../up-flags.ts'
 import { rootOptions } from '../up.ts'
 import { type MembershipOptions, readUpFlags } from '../../declare/membership.ts'
 import { readEnvironmentFile } from '../../install/environment-file.ts'
-import { envFile, HOME_FOLDER, HOST_USER } from '../../install/places.ts'
-import { attempt, ownProgram } from '../../install/system.ts'
+import { dropInsOf, envFile, HOME_FOLDER, HOST_USER, readIfThere, storedMeshes } from '../../install/places.ts'
+import { attempt, attemptAsHost, hostAccount, ownProgram } from '../../install/system.ts'
 import type { Service } from '../../install/units.ts'
 import { pathFaults, relativeStoreFaults } from './paths.ts'
 import { listenersOf, portFaults } from './ports.ts'
@@ -37,7 +37,8 @@ export async function serviceFaults(
     const ofPaths = pathFaults(options, givenStore(options.store), variables, sandbox)
     if (ofPaths.length > 0) return ofPaths
     await checkAsAtStart(mesh, options)
-    return await portFaults(listenersOf(options), portsOf(earlierFlags), sandbox)
+    const ofPorts = await portFaults(listenersOf(options), portsOf(earlierFlags), sandbox)
+    return [...ofPorts, ...restartFaults(mesh, flags, variables)]
   })
 }
 
@@ -63,6 +64,15 @@ async function checkAsAtStart(mesh: string, options: MembershipOptions['up']): P
     // The superuser distrusts a file of the host's user, but the host does not.
     if (!(error instanceof GreenroomError && error.code === 'RENDEZVOUS_UNSAFE')) throw error
   })
+}
+
+/** Asks `up` whether it would refuse these settings after its last start, which would leave the host stopped. */
+function restartFaults(mesh: string, flags: readonly string[], variables: Variables): string[] {
+  if (process.getuid?.() !== 0 || !storedMeshes().includes(mesh) || hostAccount() === undefined) return []
+  // Such a drop-in may give the service a store that cannot be seen from here.
+  if (dropInsOf(mesh).some((file) => /^\s*(Environment|Bind|User)/m.test(readIfThere(file) ?? ''))) return []
+  const { isOk, stderr } = attemptAsHost(['up', '--mesh', mesh, ...flags, '--dry-run'], '', variables)
+  return isOk ? [] : [`${stderr.replace(/^greenroom: /m, '')} (the service's variables are in ${envFile(mesh)})`]
 }
 
 function nodeOptionFaults(mesh: string, { NODE_OPTIONS }: Variables): string[] {

@@ -1,13 +1,11 @@
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
-import { ROOT_IS_UP } from '../../support/lines.ts'
 import { Machine } from '../../support/machine.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { ID, machine } from '../support/detached-peer.ts'
-import { startGreenroom } from '../support/greenroom.ts'
 
 const runtime = useRuntimeDir()
 expectNothingLeft()
@@ -39,33 +37,6 @@ test('ban takes a reason, and its JSON names the roots that have confirmed', asy
   expect(ban).toMatchObject({ banned: { id: ID }, rotation: { epoch: 1 }, confirmed: ['rex'], unconfirmed: [] })
   expect(await home.run('ban')).toContain('stolen on Monday')
   await peer.stop()
-})
-
-test('up names the flags that its last start had, once', async () => {
-  const notesOf = async (...args: string[]): Promise<string> => {
-    await using peer = await startGreenroom('up', '--mesh', 'studio', '--listen', '127.0.0.1:0', ...args)
-    await peer.waitForLine(ROOT_IS_UP)
-    peer.kill('SIGTERM')
-    await peer.waitForExit()
-    return peer.stderr.filter((line) => line.includes('last start')).join()
-  }
-  expect(await notesOf('--allow-spawn', '--tag', 'gpu,eu', '--no-history', '--name', 'a')).toBe('')
-  expect(await notesOf('--name', 'b', '--no-history')).toMatch(/also had --allow-spawn --tag gpu,eu; this one runs/)
-  expect(await notesOf('--name', 'b', '--no-history')).toBe('')
-})
-
-test('up counts a store from the environment like the flag, and shows no stored password', async () => {
-  const home = new Machine(join(runtime.path, 'a'))
-  const notesOf = async (GREENROOM_STORE: string | undefined): Promise<string> => {
-    const peer = await home.with({ env: { GREENROOM_STORE } }).up('rex')
-    await peer.stop()
-    return peer.program.stderr.filter((line) => line.includes('last start')).join()
-  }
-  expect(await notesOf('memory:')).toBe('')
-  expect(await notesOf('memory:')).toBe('')
-  const stored = [['--store', 'postgres://ada:hunter2@db/shop']]
-  writeFileSync(join(home.state, 'studio.kept', 'up-flags.json'), JSON.stringify(stored))
-  expect(await notesOf(undefined)).toContain('also had --store postgres://ada@db/shop;')
 })
 
 test('up warns of a SQLite store that no replica could open, and creates none', async () => {
