@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { idOfError, sourceOf } from '../../node/errors/error-source.ts'
-import { RemoteActorError } from '../../node/errors/errors.ts'
+import { Cancelled, RemoteActorError } from '../../node/errors/errors.ts'
 import { isError } from '../../node/errors/is-error.ts'
 import type { ErrorScreen } from '../../rpc/access/users.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
@@ -24,8 +24,13 @@ export function screenFailure(account: GuestAccess, functionId: string, thrown: 
   const error = explainFailure(thrown)
   // The gateway's own errors, and refusals, come before any code of the application has run. An argument's is the caller's.
   if (!(error instanceof RemoteActorError) || wasRefused(error) || argumentFailures.has(error)) return error
-  const shown = screen(account, `${functionId} in ${error.origin.name}`, error.cause)
-  return shown === error.cause ? error : new RemoteActorError(error.origin, error.path, shown, '')
+  const { cause } = error
+  // The reason for an actor's stop can quote the error that has failed its nursery.
+  const shown =
+    cause instanceof Cancelled
+      ? new Cancelled(cause.by, 'the service has stopped this call')
+      : screen(account, `${functionId} in ${error.origin.name}`, cause)
+  return shown === cause ? error : new RemoteActorError(error.origin, error.path, shown, '')
 }
 
 /** Returns an encoded result, item or state with its errors as the page or guest may see them. */

@@ -60,7 +60,10 @@ describe.skipIf(!hasChromium)('a page in Chromium (needs chromium)', () => {
         ['', 'thé 🍵', '\ud800', '\ufeffa', 'é'.repeat(500), 'a'.repeat(70_000)],
         [new Date(5), /a/gu, new Map([[1, new Set([2])]]), new URL('https://shop.example/'), Object(1), Object('a')],
         [Uint8Array.of(1), Float64Array.of(0.5), new ArrayBuffer(2), new DataView(new ArrayBuffer(2))],
-        [new RangeError('far'), Array.from({ length: 2_000 }, (_, id) => ({ id, name: `tea ${id}`, price: id / 7 }))],
+        [
+          Object.assign(new RangeError('far'), { expose: true }),
+          Array.from({ length: 2_000 }, (_, id) => ({ id, name: `tea ${id}`, price: id / 7 })),
+        ],
         [Object.assign(Array.from({ length: 300 }), { extra: 1 })],
       ].flat()
       return [...plain, [cycle, ...plain]]

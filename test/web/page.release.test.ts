@@ -72,7 +72,7 @@ describe.skipIf(!hasChromium)('a page in Chromium (needs chromium)', () => {
     })
     expect(outcome).toMatchObject([
       true,
-      { name: 'RemoteActorError', message: expect.stringMatching(/^shop .* AssertionError: not so \(via gateway\)$/) },
+      { name: 'RemoteActorError', message: expect.stringMatching(/^shop .* under the id \w+ \(via gateway\)$/) },
       ...['call till#open', 'publish wages', 'subscribe wages'].map((right) => ({
         name: 'NotGranted',
         message: expect.stringContaining(right),

@@ -9,6 +9,7 @@ import {
   entity,
   expose,
   invite,
+  openNursery,
   registerError,
   type Self,
   TaskFailed,
@@ -19,6 +20,7 @@ import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { joinMesh, named, type WebMesh } from '../../../web/index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
+import { desk, hanging } from './fixtures/rooms.ts'
 import { captureLog, collect, openService, openValve, patiently } from './support.ts'
 
 const SECRET = 'ace_of_spades'
@@ -144,7 +146,7 @@ const deal = workflow(
   { allow: () => true },
 )
 
-const CAN = ['call api#*', 'call game#*', 'call job#*', 'call deal#*']
+const CAN = ['call api#*', 'call desk#*', 'call game#*', 'call job#*', 'call deal#*']
 
 let mesh: TestMesh, expectNothingLeft: () => Promise<void>
 
@@ -278,6 +280,23 @@ test("a guest's program gets no error of a run, however it reads the state", asy
     for (const read of reads) expect(show(read)).toContain('has failed')
     expect(show(reads)).not.toContain(SECRET)
   })
+})
+
+test("a call whose actor is stopped does not get the error of that one's nursery", async () => {
+  await using opened = await openPage()
+  let failure: Promise<unknown> | undefined
+  const block = mesh.act(() =>
+    openNursery(async (nursery) => {
+      await nursery.startActor('dealer', { modules: [desk] })
+      await expect.poll(() => opened.page.portal('dealer').call('desk#whoAmI'), patiently).toBe('eve')
+      failure = failureOf(opened.page.portal('dealer').call('desk#hang', 'doomed'))
+      await expect.poll(() => hanging.size, patiently).toBe(1)
+      throw new Error(SECRET)
+    }),
+  )
+  await expect(block).rejects.toThrow(SECRET)
+  expect(await failure).toMatchObject({ cause: { code: 'CANCELLED' } })
+  expect(opened.valve.received()).not.toContain(SECRET)
 })
 
 test('an own error keeps its message when only its cause is hidden', async () => {
