@@ -114,7 +114,7 @@ export class HostedActor {
         // Observed items go straight to the owner.
         onObserved: () => {},
         onGone: (id) => runtime.discovery.childEnded(id),
-        isOwnerStopping: () => runtime.scope.cancelled || runtime.drain.hasBegun,
+        isOwnerStopping: () => runtime.scope.cancelled || runtime.discovery.draining.signal.aborted,
         spawnedData: () => spawnedData(runtime, order),
       },
     )

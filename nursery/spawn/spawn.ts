@@ -131,7 +131,7 @@ function eventsOf(runtime: ActorRuntime, recorder: ChildRecorder, child: () => o
     spawnedData: () => spawnedData(runtime, child()),
     // A remote actor's hosting root announces its exit to the mesh.
     onGone: () => {},
-    isOwnerStopping: () => runtime.scope.cancelled || runtime.drain.hasBegun,
+    isOwnerStopping: () => runtime.scope.cancelled || runtime.discovery.draining.signal.aborted,
     onStep: (step, why) => recorder.step(step, why),
     onAskedToEnd: (reason) => recorder.askedToEnd(whyCancelled(reason)),
     onObserved: (items) => runtime.observation.receiveFromChild(items),

@@ -13,6 +13,7 @@ import type { Pool, PoolOptions } from './pool-types.ts'
  * program stops.
  *
  * @throws BootFailed if no worker starts
+ * @throws ActorDied at its end, if a worker's clean-up was cut off
  * @throws GreenroomError `NO_WORKER` if no hosting root matches `on` within `waitMs`
  * @throws InvalidArgument naming the invalid option
  * @example

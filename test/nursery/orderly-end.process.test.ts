@@ -13,6 +13,7 @@ import {
   waitForActor,
 } from '../../index.ts'
 import { ORDERLY_GRACE_MS } from '../../nursery/process/orderly-end.ts'
+import { readVitals } from '../../observe.ts'
 import { openTestMesh } from '../../testing/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
@@ -146,6 +147,23 @@ describe('plain calls', { timeout: deadline(30_000) }, () => {
     await until('debited')
     await root.leave()
     expect(await transfer).toBe('done')
+  })
+
+  test('keep the children of a leaving root, although a service manager signals those too', async () => {
+    const { file, until } = journal()
+    const mesh = await joinMesh({ modules })
+    const pool = await startPool({ name: 'teller', modules, size: 1 })
+    const { pid } = await readVitals(await waitForActor('teller'))
+    const { workers } = pool
+    const transfer = (await waitForActor(mesh.actor.name)).run(twoSteps, file, deadline(SLOW_MS))
+    await until('debited')
+    const left = mesh.leave()
+    process.kill(pid, 'SIGTERM')
+    await sleep(SLOW_MS)
+    expect(pool.workers).toEqual(workers)
+    await Promise.allSettled([transfer])
+    await left
+    await until('credited')
   })
 
   test.each(['drainMs: 0', 'a cancel'])('are cancelled at leave() with %s', async (how) => {

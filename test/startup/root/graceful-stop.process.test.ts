@@ -2,6 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { SAME_SIGNAL_MS } from '../../../nursery/process/stop-signal.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { TERMINATED, start, pidOf } from './support/stopping-root.ts'
 
@@ -79,6 +80,14 @@ describe('SIGTERM to every process', () => {
     expect(await root.waitForExit()).toEqual(TERMINATED)
     expect(root.stderr.join('\n')).toMatch(/spinner: .*SIGKILL/)
   })
+})
+
+test('after a drain at SIGTERM, the onExit handlers of the tree have the time of an orderly end', async () => {
+  const root = await start('drained', deadline(500), 2_500)
+  await pidOf(root, 'worker')
+  root.kill('SIGTERM')
+  expect(await root.waitForExit()).toEqual(TERMINATED)
+  expect(root.stdout.slice(-2)).toEqual(['worker released', 'root released'])
 })
 
 test('SIGTERM to one child lets it clean up, and its nursery sees it die', async () => {
