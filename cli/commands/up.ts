@@ -73,7 +73,10 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
   const store = givenStore(options.store)
   // A store from the environment counts like the flag.
   const settings: MembershipOptions['up'] = { ...options, ...(store && { store }) }
-  if (options.dryRun === true) return void (await checkRestart(chooseMesh(options), settings))
+  if (options.dryRun === true) {
+    await checkRestart(chooseMesh(options), settings)
+    return
+  }
   const invitation = options.join === undefined ? undefined : await givenInvitation(options.join)
   const mesh = invitation === undefined ? chooseMesh(options) : await joinFirst(invitation, options)
   const { pid, hasSecret } = await residentRootStatus(mesh)
