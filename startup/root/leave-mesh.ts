@@ -8,7 +8,6 @@ import { type MeshPaths, meshPaths } from '../../discovery/admission/mesh-paths.
 import { openRendezvousFolder } from '../../discovery/rendezvous/rendezvous-directory.ts'
 import { type Entry, Rendezvous } from '../../discovery/rendezvous/rendezvous.ts'
 import { rendezvousFolders } from '../../discovery/admission/stored-mesh.ts'
-import { meshDataFolder } from '../../features/code/copies/copy-spec.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import type { LockHolder } from '../../node/files/process-lock.ts'
 import { isRunning } from '../../node/system/platform.ts'
@@ -77,6 +76,7 @@ async function waitForExits(roots: readonly Entry[]): Promise<void> {
 
 async function forgetKeptFiles(mesh: string, paths: MeshPaths): Promise<void> {
   const { removeOutsideCopies } = await import('../../features/code/copies/copies-folder.ts')
+  const { meshDataFolder } = await import('../../features/code/copies/copy-spec.ts')
   const { saveWrittenFiles } = await import('../../features/code/copies/deployment-copies.ts')
   const store = join(paths.kept, 'code')
   if (existsSync(store)) saveWrittenFiles(await realpath(store), join(meshDataFolder(mesh), 'written'))

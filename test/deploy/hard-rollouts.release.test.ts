@@ -125,6 +125,6 @@ test('a shell script that uses further descriptors leaves its host alive, and sh
   await using _alpha = await up()
   site.put('start.sh', 'echo starting >&3\nexec 3>&1 9>start.lock\nexec node server.js')
   site.script('sh start.sh')
-  await deploy(0, site.write('one'), ...site.flags)
+  await deploy(0, site.write('one'), ...site.flags, '--discard', 'start.lock')
   expect(await site.underLoad(() => deploy(0, site.write('two')))).toEqual(['one', 'two'])
 })
