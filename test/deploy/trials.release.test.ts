@@ -172,9 +172,9 @@ test('any of the last five releases comes back with its variables, also on a hos
   rmSync(studio.project.folder, { recursive: true })
   expect((await deploy(1, '--rollback', '--to', '1')).stderr).toContain("keeps a release '1'")
   expect((await deploy(0, '--rollback', '--to', '2', '--dry-run')).stdout).toContain('would return to release 2')
-  await deploy(0, '--rollback', '--to', '#2')
+  await deploy(0, '--rollback', '--to', '#2', '--restore-env')
   expect(studio.project.notes().slice(-3)).toEqual(['e6 on beta!6', 'e2 on alpha!2', 'e2 on beta!2'])
-  await deploy(0, '--rollback', '--to', version!.slice(0, 7))
+  await deploy(0, '--rollback', '--to', version!.slice(0, 7), '--restore-env')
   expect(await service('shops').run(price)).toBe('e6')
 })
 
