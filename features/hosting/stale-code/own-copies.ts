@@ -40,7 +40,10 @@ export class OwnCopies {
     const found = new Map<string, FileCopy['via']>([[entry, undefined]])
     for (const [path, via] of found) {
       if (found.size > MAX_COMPARED_FILES)
-        throw new LimitExceeded('MAX_COMPARED_FILES', `it imports more than ${MAX_COMPARED_FILES} files`)
+        throw new LimitExceeded(
+          'MAX_COMPARED_FILES',
+          `it imports more than ${MAX_COMPARED_FILES} files: set staleCode: 'allow'`,
+        )
       const source = this.#sources.get(path) ?? (await readSource(path))
       this.#sources.set(path, source)
       const name = via === undefined ? moduleName(module).name : this.#nameOf(path)

@@ -1,9 +1,10 @@
 import { areaLog } from '../../../node/actor/log.ts'
 import { setNewest } from '../../../node/async/bounded.ts'
-import { describeError, ProtocolError, showActor } from '../../../node/errors/errors.ts'
+import { describeError, ProtocolError, RemoteActorError, showActor } from '../../../node/errors/errors.ts'
 import * as v from '../../../node/input/shapes.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { withLoopTimeout } from '../../../node/scopes/loop-timer.ts'
+import { shortageOf } from '../../../node/system/shortage.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import type { PlacementAttempt } from '../../../nursery/runtime/feature.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
@@ -44,10 +45,15 @@ export class OwnerCheck {
    */
   async check(attempt: PlacementAttempt, policy: 'warn' | 'refuse', isShipped: boolean): Promise<undefined> {
     const modules = attempt.spec.modules.filter((one) => typeof one !== 'string')
-    const why = await this.#whyStale(attempt, modules, isShipped).catch((error: unknown) =>
+    const why = await this.#whyStale(attempt, modules, isShipped).catch((cause: unknown) => {
       // Shipping has read the same files, and has other limits.
-      isShipped ? undefined : `its code could not be compared with this program's: ${describeError(error)}`,
-    )
+      if (isShipped) return undefined
+      const cure = shortageOf(cause instanceof RemoteActorError ? cause.cause : cause)
+      const failure = `its code could not be compared: ${describeError(cause)}${cure === undefined ? '' : `: ${cure}`}`
+      // A host that is unreachable or denies the right is passed over like one that refuses the start.
+      if (policy === 'refuse') throw new Error(failure, { cause })
+      return failure
+    })
     attempt.signal.throwIfAborted()
     const key = JSON.stringify([attempt.host.id, modules.map(({ url }) => url)])
     if (why === undefined) return void this.#warned.delete(key)
