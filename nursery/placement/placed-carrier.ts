@@ -134,9 +134,6 @@ export class PlacedCarrier implements Carrier, Shutdown {
 
   startGracePeriod(): void {}
 
-  /** The hosting root has the grace period from the order. */
-  shortenGracePeriod(): void {}
-
   stop(): void {
     stopTimer(this.#late)
   }

@@ -206,7 +206,7 @@ export class ActorProcess implements Describable, Observable {
   end(reason: Cancelled, atMostMs?: number): Promise<ActorExit> {
     this.#endedFor ??= reason
     this.#stoppingSince ??= performance.now()
-    if (atMostMs !== undefined) this.#shutdown.shortenGracePeriod(atMostMs)
+    if (atMostMs !== undefined) this.#shutdown.shortenGracePeriod?.(atMostMs)
     if (this.#death !== undefined && !this.#isEndingInOrder) return this.exited
     const isOrderly = finishMsOf(reason) > 0 && this.#target !== undefined
     if (!this.#isCancelled || (this.#isEndingInOrder && !isOrderly && atMostMs !== undefined)) {

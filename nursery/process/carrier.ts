@@ -57,8 +57,8 @@ export interface Shutdown {
   /** Starts the grace period of an actor that is already shutting down. Signals follow when it expires. */
   startGracePeriod(): void
   kill(why: string): void
-  /** Shortens the grace period of a current or future shutdown. */
-  shortenGracePeriod(graceMs: number): void
+  /** Shortens the grace period of a local child's current or future shutdown. */
+  shortenGracePeriod?(graceMs: number): void
   /** Gives a local child `extraMs` from now, before its grace period. */
   extendGracePeriod?(extraMs: number): void
   /** Cancels any pending step. */
