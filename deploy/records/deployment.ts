@@ -38,7 +38,7 @@ export interface Settings {
 }
 
 /** The settings that outlast a failed deploy and a rollback, because the next deploy could lose data without them. */
-export type LastingSettings = Pick<Settings, 'releaseCommand' | 'persist' | 'discard'>
+type LastingSettings = Pick<Settings, 'releaseCommand' | 'persist' | 'discard'>
 
 /** A folder's start script, in parts for the shell. */
 export interface Start {

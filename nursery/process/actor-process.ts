@@ -211,6 +211,7 @@ export class ActorProcess implements Describable, Observable {
     const isOrderly = finishMsOf(reason) > 0 && this.#target !== undefined
     if (!this.#isCancelled || (this.#isEndingInOrder && !isOrderly && atMostMs !== undefined)) {
       this.#isEndingInOrder = isOrderly
+      this.stopMs += finishMsOf(reason)
       if (isOrderly) this.#unfinished = ANY_CLEAN_UP
       else if (this.#unfinished === ANY_CLEAN_UP) this.#unfinished = undefined
       if (this.#target === undefined) this.#ready.reject(reason)

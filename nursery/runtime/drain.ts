@@ -154,7 +154,8 @@ export class Drain {
     this.#discovery.finishing.abort()
     for (const refused of ['other trees', 'all'] as const) {
       this.#refuse(refused)
-      for (const call of this.#calls()) if (endlessCalls.has(call)) call.cancel(reason)
+      // A guest's streams end with the gateway's connection, which it then replaces.
+      for (const call of this.#rpc.userCalls()) if (endlessCalls.has(call)) call.cancel(reason)
       await this.#untilAnswered(plainCalls())
     }
   }

@@ -60,12 +60,11 @@ export function startStopDeadline(
   check()
 }
 
-/** Drains a signalled root. A call that blocks the event loop beyond the drain and the grace period gets it killed. */
-export async function drainUnderWatchdog({ drain }: ActorRuntime): Promise<void> {
+/** Lets a signalled root finish its calls. One that blocks the event loop beyond `ms` and the grace period gets it killed. */
+export async function finishUnderWatchdog(ms: number, finish: () => Promise<unknown>): Promise<void> {
   sharedWatchdog ??= startWatchdog()
-  const watchdog = sharedWatchdog
-  if (debugHooks?.isAttached !== true) watchdog?.postMessage(Math.min(MAX_TIMEOUT_MS, drain.limitMs + SIGNAL_GRACE_MS))
-  await drain.run()
+  if (debugHooks?.isAttached !== true) sharedWatchdog?.postMessage(Math.min(MAX_TIMEOUT_MS, ms + SIGNAL_GRACE_MS))
+  await finish()
 }
 
 /** Work that starts after the signal does not count: a loop that ignores its cancel could extend the deadline for ever. */

@@ -8,7 +8,8 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { TREE_TIMEOUT_MS } from '../../nursery/events/actor-tree.ts'
 import { describeOwnTree } from '../../nursery/inspect/describe-tree.ts'
 import { showTree } from '../../nursery/inspect/show-tree.ts'
-import { drainUnderWatchdog, startStopDeadline } from '../../nursery/runtime/stop-deadline.ts'
+import { finishUnderWatchdog, startStopDeadline } from '../../nursery/runtime/stop-deadline.ts'
+import { finishMsOf, ORDERLY_GRACE_MS } from '../../nursery/process/orderly-end.ts'
 import { hasOwnHandler, noteStopSignal, SAME_SIGNAL_MS } from '../../nursery/process/stop-signal.ts'
 import { listWork, MAIN_FUNCTION, unfinishedWork } from '../../nursery/runtime/unfinished-work.ts'
 import { exitWhenWritten } from './exit-when-written.ts'
@@ -100,12 +101,8 @@ export class ProcessSignals {
   }
 
   async #stop(signal: EndingSignal): Promise<void> {
-    let drainEnd = 0
-    if (signal === 'SIGTERM' && this.#runtime?.drain.isWanted === true) {
-      drainEnd = performance.now() + this.#runtime.drain.limitMs
-      await drainUnderWatchdog(this.#runtime)
-      drainEnd = Math.max(drainEnd, performance.now() + this.#runtime.drain.finishMs)
-    }
+    this.#reason = new Cancelled('the operating system', `${signal} was received`)
+    const drainEnd = signal === 'SIGTERM' && this.#runtime !== undefined ? await finish(this.#runtime, this.#reason) : 0
     // On a loaded machine the final clean-up needs the time that the drain has left, and a resident root has no other
     // way to extend it. A main function that ignores its cancel does not get that time.
     const cleanUpEnd = Math.max(drainEnd, this.#receivedAt + this.#cleanUpMs)
@@ -125,7 +122,6 @@ export class ProcessSignals {
   }
 
   #cancel(): void {
-    this.#reason = new Cancelled('the operating system', `${this.#received} was received`)
     this.startScope.cancel(this.#reason)
     this.#runtime?.scope.cancel(this.#reason)
   }
@@ -146,6 +142,17 @@ export class ProcessSignals {
       this.#showing = false
     }
   }
+}
+
+/** Drains a root, or else begins its orderly end. Returns the `performance.now()` until which it may clean up. */
+async function finish({ drain }: ActorRuntime, reason: Cancelled): Promise<number> {
+  if (!drain.isWanted) {
+    await finishUnderWatchdog(ORDERLY_GRACE_MS, () => drain.finish(reason))
+    return performance.now() + finishMsOf(reason)
+  }
+  const drainEnd = performance.now() + drain.limitMs
+  await finishUnderWatchdog(drain.limitMs, () => drain.run())
+  return Math.max(drainEnd, performance.now() + drain.finishMs)
 }
 
 /** Ignores write errors on a closed terminal, so that they do not interrupt clean-up. */

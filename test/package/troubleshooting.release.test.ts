@@ -10,7 +10,7 @@ import { ServiceHost, unit } from './support/host-files.ts'
 import { Laptop, newRecipeProject } from './support/recipes.ts'
 
 const SERVER = `import { createServer } from 'node:http'
-const server = createServer((request, response) => request.method === 'GET' && response.writeHead(503).end())
+const server = createServer(({ method, url }, response) => method === 'GET' && response.writeHead(url === '/' ? 200 : 503).end())
 `
 const LISTENING = `${SERVER}server.listen(process.env.PORT)\n`
 const FILES = {
@@ -80,7 +80,7 @@ test.skipIf(whyNoNetwork() !== undefined)(
     await provoke(`${site} --health /healthz`)
     await laptop.run(`${site} --no-command --no-health --trial 0`)
     const finish = await laptop.beginPut(alpha.host, '/', 'never answered')
-    await provoke(`${site} --command 'node listens.js | cat' --trial 0`)
+    await provoke(`${site} --command 'node listens.js | cat' --trial 0 --stop-first`)
     await finish()
 
     await provoke('greenroom deploy order.ts --on alpha beta --trial 0')

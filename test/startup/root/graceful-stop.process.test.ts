@@ -82,13 +82,16 @@ describe('SIGTERM to every process', () => {
   })
 })
 
-test('after a drain at SIGTERM, the onExit handlers of the tree have the time of an orderly end', async () => {
-  const root = await start('drained', deadline(500), 2_500)
-  await pidOf(root, 'worker')
-  root.kill('SIGTERM')
-  expect(await root.waitForExit()).toEqual(TERMINATED)
-  expect(root.stdout.slice(-2)).toEqual(['worker released', 'root released'])
-})
+test.each([0, deadline(500)])(
+  'at SIGTERM with a drain of %i ms, the onExit handlers of the tree have the time of an orderly end',
+  async (drainMs) => {
+    const root = await start('drained', drainMs, 2_500)
+    await pidOf(root, 'worker')
+    root.kill('SIGTERM')
+    expect(await root.waitForExit()).toEqual(TERMINATED)
+    expect(root.stdout.slice(-2)).toEqual(['worker released', 'root released'])
+  },
+)
 
 test('SIGTERM to one child lets it clean up, and its nursery sees it die', async () => {
   const root = await start('actor', 30_000)
