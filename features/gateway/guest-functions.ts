@@ -1,4 +1,4 @@
-import { InvalidArgument } from '../../node/errors/errors.ts'
+import { ActorDied, Cancelled, InvalidArgument, RemoteActorError } from '../../node/errors/errors.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
@@ -144,8 +144,15 @@ export class GuestFunctions extends Builtins {
   }
 
   #explain(task: Task, { functionId }: GuestRequest, error: unknown): unknown {
-    const { account, runtime } = this.#session
+    const { account, runtime, gateway } = this.#session
     account.throwIfEnded?.()
+    // A gateway's orderly end begins with its own streams. The guest must open those again, as after a lost connection.
+    if (
+      runtime.discovery.finishing.signal.aborted &&
+      error instanceof RemoteActorError &&
+      error.cause instanceof Cancelled
+    )
+      return new ActorDied(gateway, 'it is stopping', { lost: true })
     // The guest's services may then try another member.
     if (wasRefused(error)) task.started = false
     // The other built-ins have rights of their own for what they show.

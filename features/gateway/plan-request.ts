@@ -191,7 +191,10 @@ function localAnswer(session: GuestSession, { functionId, kind, to }: GuestReque
     case GATEWAY_FUNCTIONS.directory:
       return ofKind(kind, 'stream', () => view.directory())
     case TOPICS.subscribe:
-      return ofKind(kind, 'stream', (args) => runtime.rpc.builtins.runStream(functionId, runtime.self.id, args))
+      return ofKind(kind, 'stream', async function* (args) {
+        for await (const item of runtime.rpc.builtins.runStream(functionId, runtime.self.id, args))
+          yield item instanceof Encoded ? new Encoded(screenValue(account, 'a topic message', item.bytes)) : item
+      })
     case TOPICS.publish:
       return ofKind(kind, 'value', async ([publications, flush]) => {
         // Roots pass batches on unread, and a malformed or huge one would fail in the subscribers.

@@ -13,6 +13,7 @@ import {
   registerError,
   type Self,
   TaskFailed,
+  topic,
   waitForActor,
   workflow,
 } from '../../../index.ts'
@@ -146,7 +147,7 @@ const deal = workflow(
   { allow: () => true },
 )
 
-const CAN = ['call api#*', 'call desk#*', 'call game#*', 'call job#*', 'call deal#*']
+const CAN = ['call api#*', 'call desk#*', 'call game#*', 'call job#*', 'call deal#*', 'subscribe jobs']
 
 let mesh: TestMesh, expectNothingLeft: () => Promise<void>
 
@@ -345,4 +346,13 @@ test.each([
   expect(await failureOf(ROUTES['an entity'](opened.page, fault))).toMatchObject({ cause })
   const missing = opened.page.portal('north').call('api#missing')
   await expect(missing).rejects.toMatchObject({ cause: { code: 'NOT_EXPOSED' } })
+})
+
+test.each(CALLERS)("%s gets only the marked errors in a topic's message", async (_, open) => {
+  await using caller = await open()
+  await using messages = await caller.page.topic('jobs').subscribe()
+  await mesh.act(() => topic('jobs').publish({ hidden: ofPackage(), shown: new SoldOut('no seat is left') }))
+  const { value } = await messages.next()
+  expect(value).toMatchObject({ hidden: { code: 'INTERNAL_ERROR' }, shown: { message: 'no seat is left' } })
+  expect(show(value)).not.toContain(SECRET)
 })
