@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { areaLog } from '../../node/actor/log.ts'
 import type { BackgroundTask } from '../../node/async/background-task.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { startRealTimer } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Kind } from '../kind/kind.ts'
 import { ownReplicaId } from '../routing/replica-id.ts'
@@ -95,7 +96,9 @@ export class FieldUpkeep {
   async open(): Promise<void> {
     if (!canQuery(this.#store)) return
     await this.#declaring.run()
-    const work = Promise.all([this.#layouts.run(), this.#comparisons.run()])
+    // The default timer leaves out the time in which a slow `fields` blocks the event loop.
+    const comparison = waitAtMost(LAYOUT_AT_START_MS, this.#comparisons.run(), { timer: startRealTimer })
+    const work = Promise.all([this.#layouts.run(), comparison])
     await waitAtMost(LAYOUT_AT_START_MS, work, { scopes: [this.#runtime.scope] })
   }
 
