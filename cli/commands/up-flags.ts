@@ -13,6 +13,7 @@ import { openPrivateDirectory, replacePrivateFile } from '../../node/files/priva
 import { isHostAddress } from '../../node/input/is-host-address.ts'
 import * as v from '../../node/input/shapes.ts'
 import { badOption } from '../kit/command-error.ts'
+import { visible } from '../kit/output/text.ts'
 import { readDashboardAddress } from '../dashboard/read-address.ts'
 import type { MembershipOptions } from '../declare/membership.ts'
 
@@ -75,6 +76,20 @@ export async function checkRestart(mesh: string, { grants, store }: MembershipOp
   return id
 }
 
+/** What to say if the last start had other flags that this one lacks. Without `--listen`, for example, it opens a port. */
+export async function describeDroppedFlags(
+  mesh: string,
+  options: MembershipOptions['up'],
+): Promise<string | undefined> {
+  const given = new Set(['--grants', '--store', ...settingsOf(options).map(([flag]) => flag)])
+  // This flag implies the other.
+  if (given.has('--allow-code')) given.add('--allow-spawn')
+  const dropped = [...((await readFlags(mesh))?.keys() ?? [])].filter((flag) => !given.has(flag!))
+  return dropped.length === 0
+    ? undefined
+    : `the last start also had ${visible(dropped.join(', '))}; this one runs without`
+}
+
 /** An empty string if there is no store at the URL. Undefined if only a replica can tell. */
 async function findId(url: string, isAsBefore: boolean): Promise<string | undefined> {
   if (url.startsWith('file:')) return undefined
@@ -93,8 +108,9 @@ async function findId(url: string, isAsBefore: boolean): Promise<string | undefi
 }
 
 /** The root works without this, so a failure is only logged. */
-export async function storeFlags(mesh: string, { grants, store }: MembershipOptions['up'], id: string): Promise<void> {
-  const flags = [grants && ['--grants', grants], store && ['--store', showStore(store)]].filter(Boolean)
+export async function storeFlags(mesh: string, options: MembershipOptions['up'], id: string): Promise<void> {
+  const { store } = options
+  const flags = settingsOf({ ...options, ...(store && { store: showStore(store) }) }).map((words) => words.flat())
   try {
     await replacePrivateFile(join(await openPrivateDirectory(meshPaths(mesh).kept), FILE), JSON.stringify(flags))
     await rememberHostStore(mesh, store ?? defaultStore(mesh), id)

@@ -24,7 +24,7 @@ import { residentRootStatus } from '../../startup/root/resident-root.ts'
 import { benchService } from '../kit/mesh/bench-service.ts'
 import { chooseMesh, type MeshChoice } from '../kit/mesh/choose-mesh.ts'
 import { rememberRoots } from '../kit/mesh/remember-roots.ts'
-import { checkRestart, checkUpOptions, isHosting, storeFlags, upArguments } from './up-flags.ts'
+import { checkRestart, checkUpOptions, describeDroppedFlags, isHosting, storeFlags, upArguments } from './up-flags.ts'
 import { LOG_VARIABLE, rotateLogIfDetached } from './up-log.ts'
 import { notifyWhenServing, type Restart, restartWhenReplaced, takeNotifySocket } from './up-service.ts'
 import { CommandError, EXIT, type ExitCode } from '../kit/command-error.ts'
@@ -82,7 +82,8 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
   const { pid, hasSecret } = await residentRootStatus(mesh)
   if (pid !== undefined) throw alreadyUp(pid, mesh)
   const notStarted = options.allowCode === true ? undefined : await describeNotStarted(mesh)
-  for (const note of [notStarted, describeUnusableStore(store)]) if (note !== undefined) openOutput(false).note(note)
+  for (const note of [await describeDroppedFlags(mesh, settings), notStarted, describeUnusableStore(store)])
+    if (note !== undefined) openOutput(false).note(note)
   if (options.detach === true) await upInBackground(mesh, !hasSecret, invitation, options)
   else await upHere(mesh, !hasSecret, settings, { mesh, flags: upArguments(options), env })
 }

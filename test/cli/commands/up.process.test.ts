@@ -2,6 +2,8 @@ import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { ROOT_IS_UP } from '../../support/lines.ts'
+import { startGreenroom } from '../support/greenroom.ts'
 import { Machine } from '../../support/machine.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -85,4 +87,17 @@ test.each([
   const { code, stderr } = await machine(runtime.path, 'one').run('up', '--mesh', 'studio', ...args)
   expect(code).toBe(2)
   expect(stderr).toContain(why)
+})
+
+test('up names the flags that its last start had, once', async () => {
+  const notesOf = async (...args: string[]): Promise<string> => {
+    await using peer = await startGreenroom('up', '--mesh', 'studio', '--listen', '127.0.0.1:0', ...args)
+    await peer.waitForLine(ROOT_IS_UP)
+    peer.kill('SIGTERM')
+    await peer.waitForExit()
+    return peer.stderr.filter((line) => line.includes('last start')).join()
+  }
+  expect(await notesOf('--relay', 'off', '--tag', 'gpu,eu', '--no-history', '--name', 'a')).toBe('')
+  expect(await notesOf('--name', 'b', '--no-history')).toMatch(/also had --relay, --tag; this one runs/)
+  expect(await notesOf('--name', 'b', '--no-history')).toBe('')
 })
