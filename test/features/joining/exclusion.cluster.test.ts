@@ -27,7 +27,9 @@ describe('banMember', () => {
       const inviteIll = async (): Promise<void> => {
         const addresses = currentActor().addresses.filter((address) => address.includes('/tcp/'))
         const invitation = await invite('hosts', { addresses })
-        await on(elsewhere, async () => void (await acceptInvitation(invitation)))
+        await on(elsewhere, async () => {
+          await acceptInvitation(invitation)
+        })
       }
       await inviteIll()
       const events: DiscoveryEvent[] = []
