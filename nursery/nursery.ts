@@ -118,7 +118,7 @@ export interface Nursery {
  * - The nursery includes every error that was thrown: simultaneous ones, equal ones, and those from clean-up code. A
  *   child that would have failed later, but was cancelled first, counts as cancelled.
  * - The nursery never includes its own cancellation, or the death of an actor that it has killed at a cancel.
- * - It fails with `ActorDied` if an actor's `onExit` handlers are cut off, or any clean-up of its orderly end.
+ * - It fails with `ActorDied` if an actor's `onExit` handlers throw or are cut off, or any clean-up of its orderly end is.
  * - Within one function, JavaScript lets an error in a `finally` block replace the earlier error, so the nursery sees
  *   only the later one. `await using` keeps both in a `SuppressedError`, and the nursery's message shows both.
  * - A task that fails makes its nursery fail, even if nobody reads its `result()`.

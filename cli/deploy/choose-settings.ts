@@ -120,6 +120,7 @@ function readPaths(flag: '--persist' | '--discard' | '--assets', given: readonly
   const paths = given.map((written) => {
     const below = isAbsolute(written) ? relative(root, written) : written
     const path = posix.normalize(below.replaceAll('\\', '/')).replace(/\/$/, '')
+    if (path.includes('*')) throw badOption(`${flag} takes no pattern: give a file or a folder in place of ${written}`)
     // In a workspace, a program can also write above its own folder.
     if (isInnerPath(path) || flag === '--discard') return path
     throw badOption(

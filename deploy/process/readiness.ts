@@ -109,7 +109,7 @@ export class Readiness {
     this.unhealthy = this.lack
   }
 
-  /** Without `--health`, an HTTP server must not answer `/` with 5xx. */
+  /** Without `--health`, an HTTP server must not answer `/` with 5xx, nor be silent where the old version answers. */
   async #untilNoServerError(): Promise<void> {
     const { release, hasServed } = this.#context
     const port = release.settings?.port ?? portOf(this.#link.listeners.values().next().value?.address ?? '')
@@ -117,11 +117,13 @@ export class Readiness {
     if (port === undefined || listener?.isHttp === false) return
     for (;;) {
       const status = await rootStatus(listener, port, this.#signal)
-      if (status === undefined || status < 500) return
+      if (status !== undefined && status < 500) return
       // The old version answers on the shared port. If it fails too, as without its database, a rollback must go on.
       const shared = listener && { ...listener, privatePort: port }
-      if (hasServed && ((await rootStatus(shared, port, this.#signal)) ?? 500) >= 500) return
-      this.lack = `/ answers with status ${status}. If that is as it should be, give --health with another path`
+      const mayFail = hasServed || status === undefined
+      if (mayFail && ((await rootStatus(shared, port, this.#signal)) ?? 500) >= 500) return
+      const answer = status === undefined ? 'gives no answer' : `answers with status ${status}`
+      this.lack = `/ ${answer}. If that is as it should be, give --port, and --health with another path`
       await this.#pause(HEALTH_RETRY_MS)
     }
   }

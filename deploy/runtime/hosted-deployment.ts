@@ -145,10 +145,9 @@ export class HostedDeployment {
 
   /** @throws GreenroomError `DEPLOY_REFUSED` with all that the user must decide, so that one more deploy is enough */
   async #refuseLoss({ release, recorded, stopFirst }: Replacement, interrupts: boolean): Promise<void> {
-    if (recorded === undefined) return
     const losses = await this.files.wouldHide(recorded, release)
     if (interrupts && !stopFirst) {
-      const why = whyNotShared(release.start?.isSimple === false ? release : recorded)
+      const why = whyNotShared(release.start?.isSimple === false ? release : recorded!)
       losses.push(`the old version must stop first, which loses requests: give --stop-first to accept that; ${why}`)
     }
     if (losses.length > 0) throw new GreenroomError('DEPLOY_REFUSED', losses.join('\n'))

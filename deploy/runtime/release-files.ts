@@ -78,8 +78,8 @@ export class ReleaseFiles {
     return folders.length === 0 ? [] : [`${risk}: ${cure}`]
   }
 
-  async wouldHide(running: Release, next: Release): Promise<string[]> {
-    return await this.#store.copies.wouldHide(this.#copyOf(running), this.#copyOf(next))
+  async wouldHide(running: Release | undefined, next: Release): Promise<string[]> {
+    return await this.#store.copies.wouldHide(running && this.#copyOf(running), this.#copyOf(next))
   }
 
   /** Retires the copy of a release that has stopped, unless a command still runs there. */

@@ -45,3 +45,10 @@ function index(given: unknown, path: string): readonly string[] {
   if (names.length > 0 && new Set(names).size === names.length) return names
   throw new InvalidArgument(`${path} must name at least one field, and each only once, got ${showGiven(given)}`)
 }
+
+/** A delay that, read as a timestamp, is this close to now was probably meant as one. */
+const TIMESTAMP_MS = 10 * 365.25 * 24 * 60 * 60 * 1_000
+
+export function looksLikeTimestamp(when: unknown, now: number): boolean {
+  return typeof when === 'number' && when > TIMESTAMP_MS && Math.abs(when - now) < TIMESTAMP_MS
+}

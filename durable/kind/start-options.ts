@@ -1,13 +1,20 @@
 import * as option from '../../node/input/option-types.ts'
 import { type Checked, type OptionTypes, readOptions } from '../../node/input/read-options.ts'
+import { wallTime } from '../../node/scopes/clock.ts'
 import type { StoredCall } from '../store/stored-call.ts'
+import { looksLikeTimestamp } from './option-types.ts'
 import { MAX_DELAY_MS } from './protocol.ts'
 import type { Origin, StartMode } from './run-requests.ts'
 import type { SqlTransaction } from './sql-transaction.ts'
 import type { RunStartOptions } from './workflow-types.ts'
 
 const START_OPTIONS: OptionTypes<RunStartOptions> = {
-  delayMs: option.orDuration(option.number('milliseconds, up to 100 years', (value) => value <= MAX_DELAY_MS)),
+  delayMs: option.orDuration(
+    option.number(
+      'milliseconds from now, up to 100 years, and no timestamp',
+      (ms) => ms <= MAX_DELAY_MS && !looksLikeTimestamp(ms, wallTime()),
+    ),
+  ),
   replace: option.boolean,
   // The code that knows the clients checks it at its first use.
   transaction: (given) => given as SqlTransaction,

@@ -2,10 +2,8 @@ import { types } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import { toDate, toMs } from '../../node/scopes/times.ts'
+import { looksLikeTimestamp } from '../kind/option-types.ts'
 import { MAX_DELAY_MS } from '../kind/protocol.ts'
-
-/** A delay that, read as a timestamp, is this close to now was probably meant as one. */
-const TIMESTAMP_MS = 10 * 365.25 * 24 * 60 * 60 * 1_000
 
 /** When a timer is due, in milliseconds since 1970. @throws InvalidArgument */
 export function dueTime(given: unknown, now: number): number {
@@ -20,8 +18,4 @@ export function dueTime(given: unknown, now: number): number {
       `a timer's delay of ${ms} ms looks like the timestamp of ${new Date(ms).toISOString()}: to fire at a time, pass new Date(time) to setTimer`,
     )
   return now + Math.max(0, Math.ceil(ms))
-}
-
-export function looksLikeTimestamp(when: unknown, now: number): boolean {
-  return typeof when === 'number' && when > TIMESTAMP_MS && Math.abs(when - now) < TIMESTAMP_MS
 }

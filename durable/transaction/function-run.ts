@@ -82,7 +82,10 @@ export class FunctionRun {
       this.reply = { code: 'CHANGED_CALL', message }
       reject(new InvalidArgument(message))
     }
-    returned.then(resolve, reject)
+    returned.then(resolve, (error: unknown) => {
+      this.#invocation.raiseRefusal()
+      reject(error)
+    })
     try {
       return await promise
     } finally {

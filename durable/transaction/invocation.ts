@@ -11,6 +11,8 @@ import { pack } from '../store/format.ts'
 /** How long a refused call waits for the call in its place, which may only come later in this attempt. @limit Internal */
 const REORDERED_CALL_MS = 2_000
 
+const NO_REFUSALS: readonly Refusal[] = []
+
 const prefix = randomBytes(12).toString('base64url')
 let serial = 0
 
@@ -65,6 +67,8 @@ export class Invocation extends CancelScope {
   onChangedCall: ((message: string) => void) | undefined
   /** The places of a guarded function's calls, by their ids. */
   #places: Map<string, PromiseWithResolvers<Place>> | undefined
+  /** The refused calls that wait for another place. */
+  #refusals: readonly Refusal[] = NO_REFUSALS
   /** How often the function has made each nested call, by the call's hash. */
   #nestedCallCounts: Map<string, number> | undefined
 
@@ -116,11 +120,20 @@ export class Invocation extends CancelScope {
    * Returns another place for a refused call. Concurrent calls come in any order: if this attempt repeats the call that has
    * the place, the two swap. Otherwise an argument has changed. This then never settles, so that no `catch` runs.
    */
-  async swapPlace({ earlier, message }: Refusal): Promise<Place> {
-    const place = earlier && (await waitAtMost(REORDERED_CALL_MS, this.#placeOf(earlier).promise, { scopes: [this] }))
-    if (place) return place
-    this.onChangedCall?.(message)
-    return await new Promise(() => {})
+  async swapPlace(refusal: Refusal): Promise<Place> {
+    const { earlier } = refusal
+    // A timeout during the wait would count as a failure of the attempt.
+    const ms = Math.min(REORDERED_CALL_MS, (this.deadline - now()) / 2)
+    this.#refusals = [...this.#refusals, refusal]
+    const place = earlier && (await waitAtMost(ms, this.#placeOf(earlier).promise, { scopes: [this] }))
+    if (!place) this.raiseRefusal()
+    this.#refusals = this.#refusals.filter((other) => other !== refusal)
+    return place || (await new Promise(() => {}))
+  }
+
+  /** Ends the function if a refused call has found no other place. Call it too when the function fails meanwhile. */
+  raiseRefusal(): void {
+    if (this.#refusals.length > 0) this.onChangedCall?.(this.#refusals[0]!.message)
   }
 
   #placeOf(id: string): PromiseWithResolvers<Place> {

@@ -64,7 +64,7 @@ export function refuseChanged({ kind, name, callId, records }: Call, ofMark: Sto
   const earlier = records?.earlierId ?? (ofMark.receipt && Buffer.from(ofMark.receipt).toString())
   // A purge may have deleted the call's own receipt before its mark.
   if (earlier === undefined || earlier === callId) return undefined
-  const message = `calls ${kind.name}#${name} with other arguments than an earlier attempt, whose call has committed: use with({ id }) to commit once for each id, or with({ fresh: true }) to commit in each attempt. With either, the refused call commits too`
+  const message = `calls ${kind.name}#${name} with other arguments than an earlier attempt, whose call has committed: pass the same arguments, give each call an id of its own with({ id }), or use with({ fresh: true }) to commit in each attempt. The last two do not know the earlier call, so let the code skip this one if it must not commit too`
   return { code: 'CHANGED_CALL', message, earlier }
 }
 

@@ -46,8 +46,8 @@ export interface Actor {
    * child, has an uncaught error. It does not run after a kill or `process.exit()`.
    *
    * Handlers run in reverse order of registration, after the actor's tasks have ended. Together they have the rest of
-   * the 10 s of an orderly end, or else of the actor's `graceMs`, which is 1,000 ms in a root. If they are cut off, the
-   * actor's nursery, `run()` or `leave()` fails. If one throws, the error is logged and the others still run.
+   * the 10 s of an orderly end, or else of the actor's `graceMs`, which is 1,000 ms in a root. If they are cut off or one
+   * throws, the actor's nursery, `run()` or `leave()` fails. The others still run after a throw.
    *
    * If a handler hangs, the remaining handlers start when nine tenths of their common time have passed.
    *

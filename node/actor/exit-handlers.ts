@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { CancelScope, currentScope } from '../scopes/cancel-scope.ts'
-import { GreenroomError, InvalidArgument, LimitExceeded } from '../errors/errors.ts'
+import { describeError, GreenroomError, InvalidArgument, LimitExceeded } from '../errors/errors.ts'
 import { areaLog, warnOfSlowness } from './log.ts'
 import { runningTime, startRealTimer } from '../scopes/clock.ts'
 import { HoldableTimer } from '../scopes/holds.ts'
@@ -15,8 +15,8 @@ const SEQUENTIAL_SHARE = 0.9
 export class ExitHandlers {
   readonly #handlers: (() => unknown)[] = []
   #running: Promise<void> | undefined
-  /** Set if the handlers have run out of time. */
-  cutOff: GreenroomError | undefined
+  /** Set if a handler has thrown, or they have run out of time. */
+  failure: GreenroomError | undefined
 
   get isEmpty(): boolean {
     return this.#handlers.length === 0
@@ -58,7 +58,7 @@ export class ExitHandlers {
     const over = Promise.withResolvers<void>()
     const cutOff = (): void => {
       const what = `onExit handlers did not finish within ${Math.round(ms)} ms and were cut off`
-      this.cutOff = new GreenroomError('CLEAN_UP_CUT_OFF', `${what}: do slow work before the actor ends`)
+      this.failure ??= new GreenroomError('CLEAN_UP_CUT_OFF', `${what}: do slow work before the actor ends`)
       warnOfSlowness('actor', what)
       scope.cancel(`the onExit handlers timed out after ${ms} ms`)
       over.resolve()
@@ -82,6 +82,9 @@ export class ExitHandlers {
       await scope.run(async () => await handler())
     } catch (error) {
       areaLog('actor').warn('an onExit handler failed', error)
+      this.failure ??= new GreenroomError('CLEAN_UP_FAILED', `an onExit handler threw ${describeError(error)}`, {
+        cause: error,
+      })
     }
   }
 }

@@ -256,7 +256,7 @@ export class ActorProcess implements Describable, Observable {
     return this.#killed
   }
 
-  /** Names the clean-up that the child had no time to finish. */
+  /** Names the clean-up that the child could not finish. */
   get cutOff(): string | undefined {
     return this.#isOutOfTime ? this.#unfinished : undefined
   }
@@ -457,8 +457,8 @@ export class ActorProcess implements Describable, Observable {
     if (this.#drainsForSignal && (code === 143 || signal === 'SIGTERM')) this.#plan('it was drained after SIGTERM')
     if (this.cutOff !== undefined && this.#death === undefined) {
       this.#planned = undefined
-      const cure = 'make that faster, or give the actor a longer graceMs'
-      this.#death = new ActorDied(this.#ref(), `its grace period is over, which has cut off ${this.cutOff}: ${cure}`)
+      const cure = 'If that needs more time, give the actor a longer graceMs'
+      this.#death = new ActorDied(this.#ref(), `it could not finish ${this.cutOff}. ${cure}`)
     }
     const [death, planned] = [this.#death, this.#planned]
     if (planned !== undefined) this.history?.ended('cancelled', this.#isCancelled ? undefined : planned)

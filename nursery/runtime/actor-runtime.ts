@@ -73,7 +73,7 @@ export interface ActorRuntime {
   atEnd(stop: () => unknown): void
   /** Cancels all work, leaves the mesh and closes everything, in bounded time. Later calls wait for the first one. */
   stop(why: string | Cancelled): Promise<void>
-  /** @throws GreenroomError `CLEAN_UP_CUT_OFF` if the stop has cut off the `onExit` handlers */
+  /** @throws GreenroomError `CLEAN_UP_CUT_OFF` or `CLEAN_UP_FAILED` if the `onExit` handlers have not succeeded */
   assertCleanedUp(): void
 }
 

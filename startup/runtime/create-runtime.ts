@@ -114,7 +114,7 @@ export function createRuntime(
         return stopping
       }),
     assertCleanedUp() {
-      if (exits.cutOff !== undefined) throw exits.cutOff
+      if (exits.failure !== undefined) throw exits.failure
     },
   }
   setFeatures(runtime, FEATURES)
@@ -185,7 +185,13 @@ async function runExitHandlers(
   const handlers = 'its onExit handlers'
   if (!exits.isEmpty) await options.tellParent?.({ type: 'cleanUp', unfinished: handlers, isOver: false })
   await exits.run(ms)
-  await options.tellParent?.({ type: 'cleanUp', unfinished: exits.cutOff ? handlers : duties, isOver: true })
+  const unfinished =
+    exits.failure === undefined
+      ? duties
+      : exits.failure.code === 'CLEAN_UP_FAILED'
+        ? `${handlers}, because ${exits.failure.message}`
+        : handlers
+  await options.tellParent?.({ type: 'cleanUp', unfinished, isOver: true })
 }
 
 /** Returns a list of the work that it has warned of. */

@@ -158,3 +158,24 @@ test('only a first deploy adds NODE_ENV, and a file of variables does not remove
   expect(await deploy(0, site.folder, ...site.flags, '--env', 'NODE_ENV=staging')).not.toContain('production')
   expect(await modeOf()).toBe('staging')
 })
+
+test('a release that resets each connection does not take over from one that answers', async () => {
+  await using _alpha = await up()
+  await deploy(0, site.write('one'), ...site.flags)
+  site.write('two', {
+    listen: "require('http').createServer(({ socket }) => socket.destroy()).listen(process.env.PORT)",
+  })
+  expect(await deploy(1, site.folder, '--start-timeout', '5s')).toContain('gives no answer')
+  expect(await site.get()).toBe('one')
+})
+
+test('a deploy after an undeploy refuses to hide what was persisted or left behind', async () => {
+  await using _alpha = await up()
+  await deploy(0, writeSaver('one'), ...site.flags, '--persist', 'data')
+  await site.get('/save')
+  await command(0, 'undeploy', 'site')
+  expect(await deploy(1, writeSaver('two'), ...site.flags)).toMatch(/data\/one[^]*logs\/one/)
+  expect((await command(2, 'deploy', site.folder, ...site.flags, '--discard', '*.log')).stderr).toContain('no pattern')
+  await deploy(0, site.folder, ...site.flags, '--persist', 'data', '--discard', 'logs')
+  expect(await site.get('/saved')).toBe('one')
+})

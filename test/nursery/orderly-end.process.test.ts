@@ -24,6 +24,7 @@ import {
   blockAtExit,
   context,
   deafStream,
+  failAtExit,
   finishing,
   flushAndFail,
   flushAtExit,
@@ -247,4 +248,12 @@ test('clean-up that is cut off fails its nursery, its pool or leave()', { timeou
   const leaving = mesh.leave()
   expect(await msOf(leaving)).toBeGreaterThan(0.9 * ORDERLY_GRACE_MS)
   await expect(leaving).rejects.toMatchObject({ code: 'CLEAN_UP_CUT_OFF' })
+})
+
+test('an onExit handler that throws fails its nursery, its pool or leave()', async () => {
+  const mesh = await joinMesh()
+  await expect(openNursery((nursery) => nursery.runInActor('flusher', failAtExit))).rejects.toThrow('the disk is full')
+  await expect(openPool({ modules, size: 1 }, (pool) => pool.run(failAtExit))).rejects.toThrow('the disk is full')
+  failAtExit()
+  await expect(mesh.leave()).rejects.toMatchObject({ code: 'CLEAN_UP_FAILED', cause: expect.any(RangeError) })
 })

@@ -13,14 +13,17 @@ interface Item {
 
 // These match the texts of the last few items, each after a space.
 const READ =
-  / (new Date [^(]+|Date \(\)|((Date|performance) \. now|Math \. random|Temporal \. Now \. (?!timeZoneId)\w+|hrtime( \. bigint)?|crypto \. randomInt|randomUUID(v7)?|randomBytes|getRandomValues) \(\)?)$/
+  / (new Date [^(]+|Date \(\)|((Date|performance) \. now|Math \. random|Temporal \. Now \. (?!timeZoneId)\w+|hrtime( \. bigint)?|(crypto \. |(?<!\. ))randomInt|randomUUID(v7)?|randomBytes|getRandomValues) \(\)?)$/
 const RUNS_CALLBACK =
-  / (nursery|shield|map|flatMap|forEach|filter|find|reduce|sort|toSorted|from|fromAsync|then|catch|finally) \($/
+  / (nursery|shield|map|flatMap|forEach|filter|find\w*|some|every|reduce|sort|toSorted|from|fromAsync|then|catch|finally) \($/
 const FUNCTION_BODY = /(?<! (if|for|while|switch|catch|await)) \(\)? \{$/
 // No replay depends on an operation's arguments after its name, on a log line, or on the function's result.
 const OPERATION = / (step|sleep|receive|call|start) \($/
-const OUTPUT = / (show|restart|console \. \w+) \($/
-const RESULT = / return (\{|new|Date|performance)$/
+const OUTPUT = / (show|restart|console \. \w+|\. (log|debug|info|warn|error)|new \w*Error) \($/
+const RESULT = / return (\{|`[^`]*\$\{|new|Date|performance)$/
+// A timer's callback that sets a flag is a read of the clock too.
+const TIMER = / set(Timeout|Interval) \($/
+const SETS_FLAG = /^(=|\+\+|\+=|abort)$/
 
 /** `checkWorkflows` turns the scan off, because its replays show what a read does. */
 export const readScan = { isOn: true }
@@ -35,7 +38,7 @@ export function describeUnstableRead(kind: Kind): string | undefined {
     if (at === undefined) return undefined
     const lines = source.slice(0, at).split('\n')
     const line = (lines.at(-1)!.slice(-80) + source.slice(at, at + 40).split('\n')[0]).trim()
-    return `the workflow '${kind.name}' reads the clock or a random value outside a step, so a replay would get another value: use flow.now(), or return the value from a flow.step. See line ${lines.length} of its function: ${line}`
+    return `the workflow '${kind.name}' reads the clock, a timer or a random value outside a step, so a replay would get another value: use flow.now() or a timeoutMs, or return the value from a flow.step. See line ${lines.length} of its function: ${line}`
   })
 }
 
@@ -47,16 +50,25 @@ function findRead(items: readonly Item[], runs: number, isTop: boolean): number 
     const recent = items.slice(Math.max(0, index - 5), index + 1).reduce((all, one) => `${all} ${one.text}`, '')
     const withNext = `${recent} ${items[index + 1]?.text ?? ';'}`
     if (text === ',' || text === ';') depth = 0
-    if (text === '=>' || text === 'class' || (isTop && RESULT.test(withNext))) depth += 1
+    if (
+      text === '=>' ||
+      text === 'class' ||
+      (isTop && RESULT.test(withNext) && !has(items[index + 1]?.inner ?? [], /^await$/))
+    )
+      depth += 1
     const isOfFunction = withNext.endsWith(' =>') || FUNCTION_BODY.test(withNext) || FUNCTION_BODY.test(recent)
     if (depth + Number(isOfFunction) > runs || OUTPUT.test(recent)) continue
-    if (READ.test(withNext)) return at
+    if (READ.test(withNext) || (TIMER.test(recent) && has(inner, SETS_FLAG))) return at
     const isCalled = RUNS_CALLBACK.test(recent) || withNext.endsWith(' ( ()')
     const nameEnd = OPERATION.test(recent) ? inner.findIndex((one) => one.text === ',') : -1
     const found = findRead(nameEnd === -1 ? inner : inner.slice(0, nameEnd), Number(isCalled), isTop && !isCalled)
     if (found !== undefined) return found
   }
   return undefined
+}
+
+function has(items: readonly Item[], token: RegExp): boolean {
+  return items.some(({ text, inner }) => token.test(text) || has(inner, token))
 }
 
 /** Nests the tokens by their brackets, and adds a semicolon where a new line begins a statement. */

@@ -8,7 +8,7 @@ import type { Flow, FlowNursery, FlowNurseryOptions, ReceiveOptions } from '../.
 import type { Kind } from '../../kind/kind.ts'
 import { checkName, joinId, retriedId } from '../../kind/run-names.ts'
 import { describeUnknownSignal } from '../../kind/workflow-definition.ts'
-import { looksLikeTimestamp } from '../../transaction/due-time.ts'
+import { looksLikeTimestamp } from '../../kind/option-types.ts'
 import { Branches, type Surroundings } from './branches.ts'
 import { currentSite, showCallSite, whyNoTraces } from '../format/call-site.ts'
 import { type Effects, never, valueOf } from './effects.ts'
@@ -116,6 +116,7 @@ export class Execution {
   async #step(name: string, fn: unknown, retry: unknown): Promise<unknown> {
     checkName(name, "a step's name")
     const code = readStep(name, fn, retry, this.#places.site)
+    this.#refuseTimestamp(name, code.delayMs)
     const around = this.#around()
     const id = this.#names.nextId(name)
     const undone = this.#journal.undone.get(id)
@@ -138,10 +139,7 @@ export class Execution {
   async #sleep(name: string, given: unknown): Promise<void> {
     checkName(name, "a sleep's name")
     const when = readWhen(given)
-    if (looksLikeTimestamp(given, this.#sequencer.time))
-      this.#sequencer.refuse(
-        `sleeps for decades in '${name}'${showCallSite(currentSite())}, whose milliseconds look like a timestamp: pass new Date(time)`,
-      )
+    this.#refuseTimestamp(name, given)
     const around = this.#around()
     valueOf(
       await this.#sequencer.runExclusive(
@@ -155,6 +153,7 @@ export class Execution {
   async #receive(given: unknown, options: ReceiveOptions): Promise<unknown> {
     const names = readSignalNames(given)
     const limits = readReceiveOptions(options)
+    this.#refuseTimestamp(names[0]!, limits.timeoutMs)
     const unknown = names.map((name) => describeUnknownSignal(this.#kind, name)).find(Boolean)
     if (unknown !== undefined) return await this.#sequencer.replayMismatch(unknown)
     const around = this.#around()
@@ -183,6 +182,7 @@ export class Execution {
     checkName(name, "a nursery's name")
     checkBody('flow.nursery', body)
     const settings = readNurseryOptions(given)
+    this.#refuseTimestamp(name, settings.timeoutMs)
     const sequencer = this.#sequencer
     const around = this.#around()
     const { scopes } = around
@@ -243,6 +243,14 @@ export class Execution {
     if (this.#nextArguments === undefined) return never()
     this.#sequencer.isRestarting = true
     return Promise.resolve()
+  }
+
+  #refuseTimestamp(name: string, ms: unknown): void {
+    if (!looksLikeTimestamp(ms, this.#sequencer.time)) return
+    const cure = 'pass a delay, or new Date(time) to flow.sleep or as until'
+    this.#sequencer.refuse(
+      `waits for decades in '${name}'${showCallSite(currentSite())}, whose milliseconds look like a timestamp: ${cure}`,
+    )
   }
 
   #around(): Surroundings {

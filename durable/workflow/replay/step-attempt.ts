@@ -125,8 +125,10 @@ export class StepAttempt {
       { ...call, step: this.calls, isGuarded: run.isStrict === true },
       undefined,
     )
-    this.#invocation.onChangedCall = (text) =>
+    this.#invocation.onChangedCall = (text) => {
+      this.#isAborted = true
       code.refuse?.(`has a step '${code.name}'${showCallSite(code.site)} that ${text}`)
+    }
   }
 
   get summary(): LongStep {
@@ -180,6 +182,7 @@ export class StepAttempt {
       if (this.#once !== undefined) await this.#once.checkUse()
       return { value }
     } catch (error) {
+      if (!invocation.cancelled) invocation.raiseRefusal()
       return { error: this.#limit.explain(error) }
     } finally {
       stopTimer(timer)

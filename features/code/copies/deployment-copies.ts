@@ -9,7 +9,7 @@ import type { StorePlace } from '../cache/trees.ts'
 import { copiesFolder } from './copies-folder.ts'
 import { copyFolder, type CopySpec, folderName, isWithin, outermost } from './copy-spec.ts'
 import { Copy, type CopyRecord, linkPaths } from './copy.ts'
-import { databaseOf, exists, remove } from './files.ts'
+import { databaseOf, exists, listFiles, remove } from './files.ts'
 import { copyAddedFiles, fillCopy, refillCopy, restoreLeftovers } from './fill-copy.ts'
 import { foldersOfVanishingAssets, keepAssets } from './kept-assets.ts'
 import * as notes from './notes.ts'
@@ -103,21 +103,25 @@ export class DeploymentCopies {
   }
 
   /** Sentences about the written files that are neither persisted nor discarded. The next copy must be there. */
-  wouldHide(runningSpec: CopySpec, nextSpec: CopySpec): string[] {
+  wouldHide(runningSpec: CopySpec | undefined, nextSpec: CopySpec): string[] {
     const [running, next] = [this.#find(runningSpec), this.#open(nextSpec)]
-    if (running === undefined || running.folder === next.folder) return []
+    if (running?.folder === next.folder) return []
     // The next copy has not run yet. Its tools will make their folders, and the first part of its script may be a build.
     const willHave = (folder: string): boolean =>
       nextSpec.variant !== undefined || TOOL_FOLDER.test(`${folder}/`) || exists(next.inRoot(folder))
-    const missedIn = (copy: Copy): string[] => missed(this.#unique(copy, next), willHave)
+    const missedIn = (copy: Copy): string[] => missed(this.#unique(copy, next), willHave, nextSpec)
     const isUndecided = (path: string): boolean => !isWithin(path, [...nextSpec.persist, ...(nextSpec.discard ?? [])])
+    const ofEarlier = this.#list('.left').flatMap((left) => notes.wouldHide(left, missedIn(left).filter(isUndecided)))
+    // An undeploy has forgotten which folders were persisted.
+    if (running === undefined)
+      return [...notes.wouldHideData(this.#data.folder, listFiles(this.#data.folder).filter(isUndecided)), ...ofEarlier]
     const { persist, adopted } = running.record
     const unlinked = missedIn(running).filter((path) => !isWithin(path, [...persist, ...adopted]))
     const stuck = unlinked.filter((path) => isWithin(path, nextSpec.persist))
     return [
       ...notes.wouldHide(running, [...unlinked, ...adopted].filter(isUndecided)),
       ...notes.cannotAdopt(running, stuck, this.#data.folder),
-      ...this.#list('.left').flatMap((left) => notes.wouldHide(left, missedIn(left).filter(isUndecided))),
+      ...ofEarlier,
     ]
   }
 
@@ -177,7 +181,7 @@ export class DeploymentCopies {
     left.removeFiles(discarded.map((path) => left.fromRoot(path)))
     const next = this.#find(nextSpec)
     const unique = this.#unique(left, next)
-    const kept = missed(unique, (folder) => next !== undefined && exists(next.inRoot(folder)))
+    const kept = missed(unique, (folder) => next !== undefined && exists(next.inRoot(folder)), nextSpec)
     // A rollback needs the links to adopted data.
     if (kept.length > 0 || left.record.adopted.length > 0) return { kept, cleared: [] }
     left.remove()
@@ -229,7 +233,8 @@ export function saveWrittenFiles(store: string, folder: string): void {
   const top = copiesFolder(store)
   for (const name of exists(top) ? fs.readdirSync(top) : []) {
     const copy = new Copy({ folder: store, directory: process.cwd() }, join(top, name))
-    const isWanted = (path: string): boolean => !isRemade(path, () => true) && statOf(join(copy.folder, path))!.isFile()
+    const isWanted = (path: string): boolean =>
+      !CACHE_FILE.test(path) && !TOOL_FOLDER.test(path) && statOf(join(copy.folder, path))!.isFile()
     for (const path of extname(name) === '.json' ? [] : copy.writtenFiles().filter(isWanted)) {
       fs.mkdirSync(dirname(join(folder, name, path)), { recursive: true, mode: 0o700 })
       fs.copyFileSync(join(copy.folder, path), join(folder, name, path), fs.constants.COPYFILE_FICLONE)
@@ -262,15 +267,15 @@ function whyNotPersistable(copy: Copy, path: string): string | undefined {
   return link === undefined ? undefined : `'${copy.toRoot(link)}' is a link: give --persist the real path`
 }
 
-/** Leaves out caches, and build output whose folder the next copy has too. A database stands for its side files. */
-function missed(paths: readonly string[], nextHas: (folder: string) => boolean): string[] {
-  return [...new Set(paths.filter((path) => !isRemade(path, nextHas)).map(databaseOf))]
-}
-
-function isRemade(path: string, nextHas: (folder: string) => boolean): boolean {
-  if (CACHE_FILE.test(path)) return true
-  const folder = TOOL_FOLDER.exec(path)?.[0] ?? (COMPILED_FILE.test(path) ? dirname(path) : undefined)
-  return folder !== undefined && nextHas(folder)
+/** Leaves out caches, and build output that the next copy has too. A database stands for its side files. */
+function missed(paths: readonly string[], nextHas: (path: string) => boolean, next: CopySpec | undefined): string[] {
+  const isRemade = (path: string): boolean => {
+    // Only a build in the start script gives its files other names each time. Without one, this may be an upload.
+    const compiled = next?.variant === undefined ? path : dirname(path)
+    const remade = TOOL_FOLDER.exec(path)?.[0] ?? (COMPILED_FILE.test(path) ? compiled : undefined)
+    return CACHE_FILE.test(path) || (remade !== undefined && nextHas(remade))
+  }
+  return [...new Set(paths.filter((path) => !isRemade(path)).map(databaseOf))]
 }
 
 function haveSameContent(one: string, other: string): boolean {

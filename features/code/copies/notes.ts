@@ -6,10 +6,16 @@ import type { Copy } from './copy.ts'
 /** The files that a note names. It counts the rest. @limit Internal */
 const MAX_NAMED_FILES = 5
 
-const CURE = 'deploy with --persist PATH to keep such a file or its folder in use, or with --discard PATH to delete it'
+const CURE =
+  'deploy with --persist PATH to keep such a file or its folder in use, or with --discard PATH to delete it (. stands for all)'
 
 export function wouldHide(copy: Copy, paths: readonly string[]): string[] {
   return note(paths, (files) => `${versionOf(copy)} wrote files that the new version would not see: ${files}; ${CURE}`)
+}
+
+export function wouldHideData(data: string, paths: readonly string[]): string[] {
+  const cure = 'deploy with --persist PATH to use them again, or with --discard PATH to go on without them'
+  return note(paths, (files) => `${data} has persisted files that the new version would not see: ${files}; ${cure}`)
 }
 
 export function cannotAdopt(copy: Copy, paths: readonly string[], data: string): string[] {

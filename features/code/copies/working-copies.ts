@@ -57,8 +57,8 @@ export class WorkingCopies {
   }
 
   /** Sentences about the written files that a rollout would hide, although the user has not asked for that. */
-  async wouldHide(running: CopySpec, next: CopySpec): Promise<string[]> {
-    const sentences = await this.#run(running.name, 'wouldHide', running, next)
+  async wouldHide(running: CopySpec | undefined, next: CopySpec): Promise<string[]> {
+    const sentences = await this.#run(next.name, 'wouldHide', running, next)
     return sentences.map(visible)
   }
 

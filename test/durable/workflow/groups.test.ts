@@ -338,6 +338,8 @@ test.each<[string, (flow: Flow) => unknown, RegExp]>([
   ['failAfter around a wait', (flow) => failAfter(50, () => flow.receive('a')), /no effect.*timeoutMs/],
   ['moveOnAfter around a step', (flow) => moveOnAfter(DAY, () => flow.step('a', fail)), /no effect.*timeoutMs/],
   ['a plain shield', (flow) => shield(DAY, () => flow.step('a', fail)), /no effect.*flow\.shield/],
+  ['a timestamp as a timeout', (flow) => flow.receive('go', { timeoutMs: flow.now() + 500 }), /'go'.*timestamp/],
+  ['a timestamp between attempts', (flow) => flow.step('a', fail, { delayMs: flow.now() }), /'a'.*timestamp/],
   ['a timestamp as a delay', (flow) => flow.sleep('nap', flow.now() + 500), /'nap'.*new Date/],
   ['a restart without return', (flow) => flow.restart().then(() => flow.step('a', fail)), /return flow\.restart/],
 ])('%s makes the run stuck, with the place and the cure', async (_, fn, cure) => {

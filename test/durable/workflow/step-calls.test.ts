@@ -175,3 +175,19 @@ test.each([
   held.open()
   expect(await act(() => Promise.all([ledgers.get('a').run(book, 1), job.get('1').result()]))).toEqual([1, 1])
 })
+
+test.each([
+  ['a short timeout', 1_900, () => new Promise(() => {})],
+  ['a failure beside it', undefined, () => delay(300).then(() => Promise.reject(new Error('beside')))],
+])('a changed call makes the run stuck despite %s', async (_, timeoutMs, beside) => {
+  const step = async ({ attempt }: FlowStep) => {
+    await Promise.all([bookIn(attempt), attempt > 1 && beside()])
+    throw new Error('down')
+  }
+  const options = { delayMs: 0, attempts: 2, timeoutMs }
+  const job = declare('job', (flow) => flow.step('sell', step, options).catch(() => 'caught'))
+  const { act } = await serve([job, ledgers])
+  await act(() => job.get('1').start())
+  expect((await act(() => until(job.get('1'), 'stuck'))).problem).toContain('other arguments')
+  expect(await act(() => ledgers.get('a').read())).toEqual([1])
+})

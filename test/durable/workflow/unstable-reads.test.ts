@@ -23,6 +23,10 @@ const REFUSED = [
   'async({step:s})=>{function f(){}let t=+new Date;await s("a",()=>t)}',
   'async e=>{await e.step("a",()=>1),use(new Date)}',
   'async e=>{let t=(0,n.randomUUID)();await e.step("a",()=>t)}',
+  'async (flow) => { const pin = randomInt(1e6) }',
+  'async (flow) => { if (days.some((day) => day < Date.now())) await flow.step("a", () => {}) }',
+  'async (flow) => { return { r: Math.random() < 0.5 ? await flow.step("a", a) : await flow.step("b", b) } }',
+  'async (flow) => { let isLate = false; setTimeout(() => { isLate = true }, 200) }',
 ]
 
 const ALLOWED = [
@@ -40,13 +44,16 @@ const ALLOWED = [
   'async (flow) => { await flow.sleep("jitter", Math.random() * 9); await flow.call("a", child, randomUUID()) }',
   'async (flow) => { console.log(new Date()); flow.show({ at: Date.now() }); return flow.restart(Date.now()) }',
   'async (flow) => { if (await flow.step("a", () => 1)) return { at: new Date() }; return Date.now() }',
+  'async (flow) => { logger.info({ at: Date.now() }); if (isBad) throw new TypeError(`failed at ${new Date()}`) }',
+  'async (flow) => { return `done at ${new Date().toISOString()}` }',
+  'async (flow) => { const timer = setTimeout(() => console.log("slow"), 200); await new Promise((r) => setTimeout(r, 5)) }',
 ]
 
 test('a start is refused only if a replay could depend on such a read', async () => {
   const jobs = [...REFUSED, ...ALLOWED].map((code, i) => ({ code, job: declare(`scanned${i}`, compiled(code)) }))
   const refused: string[] = []
   // An actor serves at most 15 kinds.
-  for (const some of [jobs.slice(0, 14), jobs.slice(14)]) {
+  for (const some of Map.groupBy(jobs, (_, i) => Math.floor(i / 14)).values()) {
     const { act, mesh } = await serve(some.map(({ job }) => job))
     for (const { code, job } of some)
       await act(() => job.get('1').with({ delayMs: 60_000 }).start()).catch(() => refused.push(code))
@@ -101,4 +108,12 @@ test('a run that has begun goes on under code with such a read, and a second sta
   await expect(act(() => job.get('1').with({ replace: true }).start())).rejects.toThrow(CURE)
   await act(() => job.get('1').signal('go', 1))
   expect(await act(() => job.get('1').result())).toEqual([1, true])
+})
+
+test("a timestamp as a start's delay throws", () => {
+  expect(() =>
+    declare('job', () => {})
+      .get('1')
+      .with({ delayMs: Date.now() + 1_000 }),
+  ).toThrow('no timestamp')
 })

@@ -185,9 +185,10 @@ describe('written files', () => {
     ['a shipped file that was changed', 'web/db.json', ': db.json;'],
     ['a file above the project', 'data/a', ': ../data/a;'],
     ['data among build output', 'web/dist/orders.db', ': dist/orders.db;'],
+    ['an upload that looks like build output', 'web/dist/theme-ada.css', ': dist/theme-ada.css;'],
     ['code that nothing builds again', 'web/generated/theme.css', ': generated/theme.css;'],
   ])('would be hidden, unless they are discarded: %s', async (_what, path, named) => {
-    const shipped = { 'web/db.json': '[]' }
+    const shipped = { 'web/db.json': '[]', 'web/dist/main.js': '' }
     const [old, next] = [await start(shipped, [], 'web'), await send(shipped, [], 'web')]
     expect(await hidden(old, next)).toBe('')
     write(old, `../${path}`)
