@@ -28,7 +28,7 @@ export async function ban(member: string | undefined, options: MembershipOptions
   else {
     await output.line(`${visible(banned.name) || 'a member'} (${shortId(banned.id)}) is banned from mesh '${mesh}'`)
     if (others.length > 0)
-      await output.line(`its machine also runs ${others.map(visible).join(', ')}, which will lose access`)
+      await output.line(`its machine also runs ${others.map(visible).join(', ')}, which are banned too`)
     for (const line of drawRotation(rotation)) await output.line(line)
   }
   await checkConfirmed(mesh, rotation, output)

@@ -27,7 +27,7 @@ const BAN_OPTIONS: OptionTypes<BanOptions> = { reason: option.string(MAX_BAN_REA
  *
  * @param member a unique root name, any peer id, or at least the last 4 characters of a known one. Absent members stay
  *   known for 30 days
- * @returns the ban and the rotation. `others` names the running roots that lose access with it
+ * @returns the ban and the rotation. `others` names that machine's other running roots, which are banned too
  * @throws InvalidArgument when it is this actor's own root, or not a root
  * @throws GreenroomError `UNKNOWN_MEMBER`, `TOO_MANY_BANS`, or `NO_LEDGER` outside a root of a named mesh.
  *   `OLD_SECRET_MOUNTED` after the ban, when members have `GREENROOM_SECRET_FILE`: put a new secret into that file
@@ -54,7 +54,7 @@ export async function banMember(
 }
 
 /**
- * Lifts a ban. The root's machine lacks the new secret, so it also needs a new invitation.
+ * Lifts a ban, and those that came with it. The root's machine lacks the new secret, so it also needs a new invitation.
  *
  * @param member a name that is unique among banned members, a peer id, or a peer id suffix
  * @throws GreenroomError `UNKNOWN_MEMBER` when it is not banned, `NO_LEDGER` outside a root of a named mesh
@@ -106,7 +106,7 @@ function only(member: string, found: readonly ActorRef[], what: string): ActorRe
   throw new GreenroomError(
     'UNKNOWN_MEMBER',
     found.length === 0
-      ? `no ${what} ${shown} is known here: give its name, its peer id, or at least the last ${MIN_ID_CHARACTERS} characters of the id`
+      ? `no ${what} ${shown} is known here: give its name, its peer id, or at least the last ${MIN_ID_CHARACTERS} characters of the id. A machine that has just joined knows only the roots that run, so try this on a host`
       : `${found.length} members match ${shown}: give the peer id, one of ${ids.slice(0, 8).join(', ')}`,
   )
 }

@@ -155,7 +155,7 @@ export class LedgerKeeper {
   /**
    * Bans a root and changes the secret, in one step, so that its machine cannot return in between.
    *
-   * @returns `others`: the names of that machine's other running roots, which do not get the new secret either
+   * @returns `others`: the names of that machine's other running roots, which are banned too
    */
   async ban(peer: string, name: string, why: string): Promise<RotateResult & { ban: Ban; others: string[] }> {
     const { discovery, self } = this.#options
@@ -164,24 +164,21 @@ export class LedgerKeeper {
     const present = this.#presentMembers()
     const beside = this.ledger.rootsBeside(peer)
     // This machine's roots read the new secret from its files.
-    const isOut = (id: string): boolean => id === peer || (beside.includes(id) && !beside.includes(self.id))
-    const others = present
-      .filter(isOut)
-      .filter((id) => id !== peer)
-      .map((id) => discovery.state.registry.get(id)!.name)
-    // `mayHaveLeaked` knows a ban's rotation by their common time.
+    const isOut = (id: string): boolean => beside.includes(id) && !beside.includes(self.id)
+    const others = present.filter((id) => id !== peer && isOut(id)).map((id) => discovery.state.registry.get(id)!)
+    // `unban` and `mayHaveLeaked` know the parts of one ban by their common time.
     const at = Math.max(Date.now(), (this.ledger.rotation?.rotation.at ?? 0) + 1)
     const ban = this.#setBan(peer, name, true, why, at)
-    const rotation = await this.#rotate(
-      OVERLAP_MS,
-      present.filter((id) => !isOut(id)),
-      at,
-    )
-    return { ...rotation, unconfirmed: rotation.unconfirmed.filter((one) => !others.includes(one)), ban, others }
+    for (const other of others) this.#setBan(other.peerId, other.name, true, why, at)
+    return { ...(await this.#rotate(OVERLAP_MS, present, at)), ban, others: others.map((other) => other.name) }
   }
 
   async unban(peer: string, name: string): Promise<Confirmations & { readonly ban: Ban }> {
+    const before = this.ledger.banOf(peer)
     const ban = this.#setBan(peer, name, false, '', Date.now())
+    for (const other of this.ledger.banned)
+      if (other.at === before?.at && other.by.id === before.by.id)
+        this.#setBan(other.peer, other.name, false, '', ban.at)
     await this.#save()
     return { ...(await this.#announce({ subject: peer })), ban }
   }

@@ -326,7 +326,8 @@ export class Ledger {
     this.#rotation = signed
     this.#roster = new Set(roster)
     if (this.isNewest(secret)) return
-    const until = now + overlapMs
+    // A root that learns of it late must not open the old secret for another whole overlap.
+    const until = Math.max(now + MIN_OVERLAP_MS, Math.min(now, signed.rotation.at) + overlapMs)
     // An older secret never outlasts a newer one.
     const older = this.#former.map((one) => ({ ...one, until: Math.min(one.until, until) }))
     this.#former = [{ secret: this.#secret, replacedAt: now, until }, ...older].slice(0, MAX_FORMER_SECRETS)

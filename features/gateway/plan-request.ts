@@ -23,7 +23,7 @@ import { readReason } from '../../nursery/runtime/requester.ts'
 import type { GuestAccess } from './guest-access.ts'
 import { guestEntities } from './guest-entities.ts'
 import type { GuestView } from './guest-view.ts'
-import { screenValue } from './screen-errors.ts'
+import { screenReply, screenValue } from './screen-errors.ts'
 import type { Upstream, Upstreams } from './upstream.ts'
 
 /** One admitted connection. */
@@ -129,7 +129,10 @@ function checkFunction({ user }: GuestAccess, functionId: string): void {
 
 function isForEntity({ discovery }: ActorRuntime, { functionId, to }: GuestRequest): boolean {
   if (isBuiltin(functionId)) return false
-  if (to === undefined) return true
+  return to === undefined || isOfKind(discovery, functionId)
+}
+
+function isOfKind(discovery: ActorRuntime['discovery'], functionId: string): boolean {
   const [kind = ''] = functionId.split('#')
   return discovery.directory.members(`entity:${kind}`).some(({ modules }) => modules.includes(kind))
 }
@@ -276,7 +279,9 @@ export function offHeap(session: GuestSession, functionId: string, value: unknow
 }
 
 function encodeScreened({ runtime, account }: GuestSession, functionId: string, value: unknown): Uint8Array {
-  const bytes = encode(transferable(value, 'a forwarded value'))
+  const isReply =
+    account.user === undefined && Object.hasOwn(Object(value), 'code') && isOfKind(runtime.discovery, functionId)
+  const bytes = encode(transferable(isReply ? screenReply(value) : value, 'a forwarded value'))
   return runtime.rpc.builtins.runsUserCode(functionId) ? screenValue(account, functionId, bytes) : bytes
 }
 

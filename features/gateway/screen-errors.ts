@@ -8,7 +8,8 @@ import type { ErrorScreen } from '../../rpc/access/users.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { replaceErrors } from '../../rpc/codec/error-value.ts'
-import { hideErrors, logHidden } from '../../rpc/codec/hide-errors.ts'
+import { mapErrors } from '../../rpc/codec/error-codec.ts'
+import { errorsIn, hideErrors, logHidden } from '../../rpc/codec/hide-errors.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
 import { argumentFailures } from '../../rpc/streams/argument-streams.ts'
 import { explainFailure } from './explain-failure.ts'
@@ -25,11 +26,7 @@ export function screenFailure(account: GuestAccess, functionId: string, thrown: 
   // The gateway's own errors, and refusals, come before any code of the application has run. An argument's is the caller's.
   if (!(error instanceof RemoteActorError) || wasRefused(error) || argumentFailures.has(error)) return error
   const { cause } = error
-  // The reason for an actor's stop can quote the error that has failed its nursery.
-  const shown =
-    cause instanceof Cancelled
-      ? new Cancelled(cause.by, 'the service has stopped this call')
-      : screen(account, `${functionId} in ${error.origin.name}`, cause)
+  const shown = screen(account, `${functionId} in ${error.origin.name}`, withoutReasons(cause))
   return shown === cause ? error : new RemoteActorError(error.origin, error.path, shown, '')
 }
 
@@ -41,7 +38,25 @@ export function screenValue(account: GuestAccess, functionId: string, bytes: Uin
   if (!text.includes('classes') && !(readsStates && text.includes('startedAt'))) return bytes
   const value = decode(bytes)
   if (readsStates) screenRuns(account, functionId, value)
-  return encode(replaceErrors(transferable(value, functionId), (error) => screen(account, functionId, error)))
+  // A run's state keeps the reason of its cancel, which a user may have given.
+  const keepsOwn = READS_STATES.test(functionId)
+  const screenPart = (error: Error): unknown => screen(account, functionId, withoutReasons(error, keepsOwn))
+  return encode(replaceErrors(transferable(value, functionId), screenPart))
+}
+
+/** A replica's refusal is a reply, whose message may name the database. */
+export function screenReply(reply: unknown): unknown {
+  const { code } = Object(reply) as { code?: unknown }
+  return code === 'UNAVAILABLE' || code === 'STORE_FAILED'
+    ? { code, message: `the store has failed: ${IN_LOG}` }
+    : reply
+}
+
+/** The reason for a cancel can quote the error that has failed a nursery. */
+function withoutReasons(thrown: unknown, keepsOwn = false): unknown {
+  const hasReason = (part: unknown): part is Cancelled => part instanceof Cancelled && !(keepsOwn && part === thrown)
+  if (!errorsIn(thrown).some(hasReason)) return thrown
+  return mapErrors(thrown, (part) => (hasReason(part) ? new Cancelled(part.by, 'the service has stopped it') : part))
 }
 
 export function errorScreen(account: GuestAccess): ErrorScreen {

@@ -260,10 +260,12 @@ function ownProperties(error: Error, depth: number, budget: Budget): Record<stri
 
 /** Prepares a value and the errors in it for encoding. Returns `undefined` if it cannot be sent. A code stays as it is. */
 function portable(value: unknown, depth: number, budget: Budget, isCode = false): { value: unknown } | undefined {
-  const encodeInner = (error: Error): unknown =>
-    depth >= budget.depth || budget.errors <= 0
-      ? safeText(() => describeError(error), budget)
-      : new ErrorValue(encodeThrown(error, depth + 1, budget))
+  const encodeInner = (error: Error): unknown => {
+    if (depth >= budget.depth || budget.errors <= 0) return safeText(() => describeError(error), budget)
+    const thrown = encodeThrown(error, depth + 1, budget)
+    // A copy passes no wire, whose reader would rebuild the error.
+    return budget.replace === undefined ? new ErrorValue(thrown) : decodeErrorValue(thrown, new HeapMeter())
+  }
   const showText = hidesValues() && !isCode ? withoutHiddenValues : undefined
   return attempt(() => ({ value: replaceErrors(withoutInstances(value), encodeInner, showText) }))
 }

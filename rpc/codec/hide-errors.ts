@@ -51,7 +51,7 @@ export function logHidden(source: object, what: string, id: string, thrown: unkn
   warnWhole(
     source,
     'pages',
-    `${what} has failed with the id ${id} (to show the error, set expose: true on it):`,
+    `${what} has failed with the id ${id} (to show an error, set expose: true on it, and quote no hidden cause):`,
     thrown,
   )
 }

@@ -16,6 +16,7 @@ export const LIMIT_EXCEEDED = '54000'
 
 /** Cures by SQLSTATE. None of these errors passes by itself. */
 const CURES: readonly (readonly [RegExp, string])[] = [
+  [/^28000/, `${CORRECT_LOGIN}. If that allows only plain text, add sslmode=disable to the URL`],
   [/^28/, CORRECT_LOGIN],
   [/^3D000/, CREATE_DATABASE],
   [/^53100/, 'free some space on its disk'],

@@ -78,10 +78,8 @@ export class GitIgnores {
   }
 }
 
-/** The top of a folder's repository. Without one, the outermost package that has a .gitignore, as a workspace does. */
+/** The top of a folder's repository. Without one, the outermost folder that has a .gitignore, as in an unpacked archive. */
 function workTreeOf(folder: string): string | undefined {
   const folders = ancestorsOf(folder)
-  const hasRules = (each: string): boolean =>
-    isFile(join(each, '.gitignore')) && (each === folder || isFile(join(each, 'package.json')))
-  return folders.find(isRepository) ?? folders.findLast(hasRules)
+  return folders.find(isRepository) ?? folders.findLast((each) => isFile(join(each, '.gitignore')))
 }

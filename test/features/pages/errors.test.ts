@@ -5,6 +5,7 @@ import { inspect } from 'node:util'
 import * as v from 'valibot'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import {
+  Cancelled,
   type Context,
   entity,
   expose,
@@ -89,6 +90,8 @@ const MEANT = {
   'a list of problems': () => Object.assign(new SoldOut('no seat is left'), { errors: ['row', { message: 'seat' }] }),
   'a toJSON': () => new Declined('no seat is left'),
   'a cause with a toJSON': () => new SoldOut('full', { cause: new Declined('no seat is left') }),
+  'a cancel': () =>
+    new SoldOut('no seat is left', { cause: new Cancelled('dealer', `its nursery failed (${SECRET})`) }),
   'own value': () => exposed({ reason: 'no seat is left', left: 0 }),
 }
 type Fault = keyof typeof UNFORESEEN | keyof typeof MEANT
@@ -298,6 +301,17 @@ test("a call whose actor is stopped does not get the error of that one's nursery
   await expect(block).rejects.toThrow(SECRET)
   expect(await failure).toMatchObject({ cause: { code: 'CANCELLED' } })
   expect(opened.valve.received()).not.toContain(SECRET)
+})
+
+test.each(CALLERS)('%s gets no reason of a nested cancel, and the errors in fields as errors', async (_, open) => {
+  await using opened = await open()
+  const north = opened.page.portal('north')
+  const outcomes = [await failureOf(north.call('api#fail', 'a cancel')), await north.call('api#settle', 'a cancel')]
+  for (const outcome of outcomes) expect(show(outcome)).toContain('CANCELLED')
+  expect(show(outcomes)).not.toContain(SECRET)
+  expect(await failureOf(north.call('api#fail', 'a property'))).toMatchObject({
+    cause: { details: [{ error: { code: 'INTERNAL_ERROR' } }] },
+  })
 })
 
 test('an own error keeps its message when only its cause is hidden', async () => {

@@ -99,7 +99,6 @@ describe('files', () => {
         'spaced',
       ]
       const layout = layoutOf({
-        'package.json': {},
         '.gitignore': '*.sql\napp/spaced  \n',
         'app/package.json': {},
         'app/.gitignore': '\uFEFF/top\r\n\r\n#c\r\n\\#b\r\n!keep.sql\r\nlogs/\r\nout\r\n!out/a\r\n',
