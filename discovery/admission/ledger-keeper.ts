@@ -246,7 +246,9 @@ export class LedgerKeeper {
 
   #see(record: ActorRecord): void {
     const { peerId, name, seat } = record
-    if (this.#isMember(record) && this.ledger.see(peerId, Date.now(), name, seat?.id)) this.#saveSighting()
+    const isNews = this.#isMember(record) && this.ledger.see(peerId, Date.now(), name, seat?.id)
+    // This root's own seat is worth no write, which would fail in a read-only state directory.
+    if (isNews && peerId !== this.#options.self.id) this.#saveSighting()
   }
 
   #seeAll(): void {

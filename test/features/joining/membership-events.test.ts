@@ -1,7 +1,6 @@
 import { writeFile } from 'node:fs/promises'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { STOLEN } from '../../cli/support/reboot.ts'
 import { currentLedger } from '../../../discovery/admission/ledger-keeper.ts'
 import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import { findActor, waitForActor } from '../../../index.ts'
@@ -56,8 +55,6 @@ async function startRoots(mesh: TestMesh) {
   const witness = await mesh.startActor('witness', { machine: 'shared' })
   const [suspect, other] = [await mesh.startActor('suspect'), await mesh.startActor('other')]
   await witness.act(() => Promise.all([waitForActor('suspect'), waitForActor('other')]))
-  // This saves at once. A later save of the arrivals could overwrite what the operator has just written.
-  await witness.act(() => currentLedger().unban(STOLEN, ''))
   return { operator, witness, suspect, other }
 }
 
