@@ -26,6 +26,7 @@ const FILES = {
   'no-replica.ts': besideRecipes(new URL('fixtures/mistakes/no-replica.ts', import.meta.url)),
   'held-key.ts': besideRecipes(new URL('fixtures/mistakes/held-key.ts', import.meta.url)),
   'no-worker.ts': besideRecipes(new URL('fixtures/mistakes/no-worker.ts', import.meta.url)),
+  'no-arbiter.ts': besideRecipes(new URL('fixtures/mistakes/no-arbiter.ts', import.meta.url)),
   'no-guard.ts': besideRecipes(new URL('fixtures/mistakes/no-guard.ts', import.meta.url)),
 }
 
@@ -79,13 +80,15 @@ test.skipIf(whyNoNetwork() !== undefined)(
     for (const file of ['reads', 'elsewhere', 'crashes']) await provoke(`${site} --command 'node ${file}.js'`)
     await provoke(`${site} --health /healthz`)
     await laptop.run(`${site} --no-command --no-health --trial 0`)
+    await provoke(`${site} --command 'node listens.js | cat' --trial 0`)
     const finish = await laptop.beginPut(alpha.host, '/', 'never answered')
     await provoke(`${site} --command 'node listens.js | cat' --trial 0 --stop-first`)
     await finish()
 
     await provoke('greenroom deploy order.ts --on alpha beta --trial 0')
     await provoke('greenroom deploy nightly.ts --on alpha --env GREENROOM_STORE=postgres://shop@127.0.0.1/shop')
-    for (const file of ['no-actor', 'no-replica', 'held-key', 'no-worker', 'no-guard']) await provoke(`node ${file}.ts`)
+    for (const file of ['no-actor', 'no-replica', 'held-key', 'no-worker', 'no-arbiter', 'no-guard'])
+      await provoke(`node ${file}.ts`)
 
     await Promise.all([alpha.stop(), beta.stop()])
     await provoke(`greenroom join ${invitation}`, gamma)
