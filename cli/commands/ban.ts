@@ -27,8 +27,7 @@ export async function ban(member: string | undefined, options: MembershipOptions
   if (output.json) await output.document({ banned, others, confirmed, unconfirmed, rotation })
   else {
     await output.line(`${visible(banned.name) || 'a member'} (${shortId(banned.id)}) is banned from mesh '${mesh}'`)
-    if (others.length > 0)
-      await output.line(`its machine also runs ${others.map(visible).join(', ')}, which are banned too`)
+    if (others.length > 0) await output.line(`also banned, on the same machine: ${others.map(visible).join(', ')}`)
     for (const line of drawRotation(rotation)) await output.line(line)
   }
   await checkConfirmed(mesh, rotation, output)
