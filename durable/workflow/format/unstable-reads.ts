@@ -23,6 +23,9 @@ const OUTPUT = / (show|restart|console \. \w+|\. (log|debug|info|warn|error)|new
 const RESULT = / return (\{|`[^`]*\$\{|new|Date|performance)$/
 // A timer's callback that sets a flag is a read of the clock too.
 const TIMER = / set(Timeout|Interval) \($/
+// So is the flag of a timeout's signal. A signal that only steps use changes no path.
+const TIMEOUT_SIGNAL = /\bAbortSignal\s*\.\s*timeout\b/
+const READ_OR_ABORTED = new RegExp(String.raw`${READ.source}| \. (aborted|throwIfAborted) \S+$`)
 const SETS_FLAG = /^(=|\+\+|\+=|abort)$/
 
 /** `checkWorkflows` turns the scan off, because its replays show what a read does. */
@@ -34,7 +37,8 @@ export function describeUnstableRead(kind: Kind): string | undefined {
   if (!readScan.isOn) return undefined
   return verdicts.getOrInsertComputed(kind, () => {
     const source = String(kind.workflow!.fn)
-    const at = findRead(parse(source), 1, true)
+    const read = TIMEOUT_SIGNAL.test(source) ? READ_OR_ABORTED : READ
+    const at = findRead(parse(source), read, 1, true)
     if (at === undefined) return undefined
     const lines = source.slice(0, at).split('\n')
     const line = (lines.at(-1)!.slice(-80) + source.slice(at, at + 40).split('\n')[0]).trim()
@@ -43,7 +47,7 @@ export function describeUnstableRead(kind: Kind): string | undefined {
 }
 
 /** @param runs how many levels of functions among these items run in place @param isTop false inside a callback */
-function findRead(items: readonly Item[], runs: number, isTop: boolean): number | undefined {
+function findRead(items: readonly Item[], read: RegExp, runs: number, isTop: boolean): number | undefined {
   /** The levels of functions that last until the end of the present expression. */
   let depth = 0
   for (const [index, { text, at, inner }] of items.entries()) {
@@ -58,10 +62,10 @@ function findRead(items: readonly Item[], runs: number, isTop: boolean): number 
       depth += 1
     const isOfFunction = withNext.endsWith(' =>') || FUNCTION_BODY.test(withNext) || FUNCTION_BODY.test(recent)
     if (depth + Number(isOfFunction) > runs || OUTPUT.test(recent)) continue
-    if (READ.test(withNext) || (TIMER.test(recent) && has(inner, SETS_FLAG))) return at
+    if (read.test(withNext) || (TIMER.test(recent) && has(inner, SETS_FLAG))) return at
     const isCalled = RUNS_CALLBACK.test(recent) || withNext.endsWith(' ( ()')
     const nameEnd = OPERATION.test(recent) ? inner.findIndex((one) => one.text === ',') : -1
-    const found = findRead(nameEnd === -1 ? inner : inner.slice(0, nameEnd), Number(isCalled), isTop && !isCalled)
+    const found = findRead(nameEnd === -1 ? inner : inner.slice(0, nameEnd), read, Number(isCalled), isTop && !isCalled)
     if (found !== undefined) return found
   }
   return undefined
