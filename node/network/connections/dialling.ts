@@ -225,8 +225,7 @@ export class Dialling {
 
   /**
    * Dials for as long as a peer is alive and connections to it are accepted but not answered: it is busy then. Each attempt
-   * has twice the time, because the peer may run a long job between any two steps of the handshake. libp2p's dial queue is
-   * bypassed, since its timeouts are fixed and busy peers would hold all its slots.
+   * has twice the time, because the peer may run a long job between any two steps of the handshake.
    */
   async #redial(
     peer: string,
@@ -329,28 +328,27 @@ export class Dialling {
 
   /** Tries unix sockets first. Another machine's socket does not exist here, so it fails at once. */
   async #dialLocalFirst(peer: string, addresses: readonly string[], limits: DialLimits): Promise<Connection> {
-    const { signal } = limits
     const local = addresses.filter(isUnix)
     const rest = (addresses.length < 2 ? addresses : dialableFromHere(addresses)).filter((address) => !isUnix(address))
-    if (local.length === 0) return await this.#dialRest(peer, rest, limits)
+    if (local.length === 0) return await this.#dial(peer, rest, limits)
     try {
-      return await this.#dial(peer, local, signal)
+      return await this.#dial(peer, local, limits)
     } catch (error) {
-      if (rest.length === 0 || signal?.aborted) throw error
-      return await this.#dialRest(peer, rest, limits)
+      if (rest.length === 0 || limits.signal?.aborted) throw error
+      return await this.#dial(peer, rest, limits)
     }
   }
 
-  async #dialRest(peer: string, targets: readonly string[], { signal, isPatient }: DialLimits): Promise<Connection> {
-    // libp2p dials addresses in turn, so one that drops packets would use the whole timeout. It also ends each dial after 6 s.
-    const needsRace = targets.length > 1 || (isPatient && targets.length === 1)
-    if (!needsRace || targets.some(needsLookup)) return await this.#dial(peer, targets, signal)
+  async #dial(peer: string, targets: readonly string[], { signal, isPatient }: DialLimits): Promise<Connection> {
+    if (targets.some(needsLookup)) return await this.#lookUpAndDial(peer, targets, signal)
     const keepWaiting = (): boolean => isPatient && signal?.aborted === false && this.isAccepted(peer)
-    const race = async (): Promise<Connection> => await this.#race(peer, targets, DIAL_TIMEOUT_MS, { keepWaiting })
-    return await abandonable(this.peers.of(peer).share('race', race), signal)
+    const race = async (): Promise<Connection> =>
+      await this.#race(peer, targets, DIAL_TIMEOUT_MS, { keepWaiting }).catch(throwUnwrapped)
+    return await abandonable(this.peers.of(peer).share(`race ${targets.join()}`, race), signal)
   }
 
-  async #dial(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
+  /** Only this uses libp2p's queue, which tries addresses in turn, ends each after 6 s, and writes to the peer store. */
+  async #lookUpAndDial(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     try {
       const targets = addresses.map((address) => multiaddr(withPeer(address, peer)))
       const options = signal === undefined ? {} : { signal }
@@ -407,6 +405,11 @@ function isUnix(address: string): boolean {
 /** Whether libp2p must resolve the address first. */
 function needsLookup(address: string): boolean {
   return address.startsWith('/dnsaddr/')
+}
+
+/** The error of the only address says more than a list of one. */
+function throwUnwrapped(error: unknown): never {
+  throw error instanceof AggregateError && error.errors.length === 1 ? error.errors[0] : error
 }
 
 /** Stops waiting when the signal aborts, but lets the shared dial continue. */

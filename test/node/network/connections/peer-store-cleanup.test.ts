@@ -8,6 +8,10 @@ import { BlockedPeers } from '../../../../node/network/connections/blocked-peers
 import { forgetGonePeers } from '../../../../node/network/connections/peer-store-cleanup.ts'
 import { eventually } from '../../../support/eventually.ts'
 
+interface Internals {
+  readonly components: Libp2pComponents
+}
+
 let nodes: Libp2p[] = []
 beforeEach(async () => {
   nodes = await Promise.all(
@@ -40,7 +44,7 @@ test('a peer is forgotten when its last connection has closed, and those that ar
 
 test('a peer that could not be dialled is forgotten', async () => {
   const [here, gone] = nodes as [Libp2p, Libp2p]
-  const dialling = new Dialling(here, new BlockedPeers(), {} as Libp2pComponents)
+  const dialling = new Dialling(here, new BlockedPeers(), (here as Libp2p & Internals).components)
   const addresses = gone.getMultiaddrs().map(String)
   await gone.stop()
   await expect(dialling.connect(gone.peerId.toString(), addresses.slice(0, 1))).rejects.toThrow('ECONNREFUSED')
