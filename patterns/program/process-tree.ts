@@ -28,6 +28,8 @@ const PS_MS = 5_000
  */
 export class ProcessTree {
   readonly #marker: string
+  /** No member is older than the leader. */
+  readonly #startedAt: number
   /** The start time of each member, by pid. */
   #members = new Map<number, number>()
   /** An empty group is dropped for good, because the system may give its id to a stranger. */
@@ -36,6 +38,7 @@ export class ProcessTree {
   /** @param startedAt the leader's {@link ProcessStat.startedAt}, if known */
   constructor(leader: number, startedAt: number | undefined, marker: string) {
     this.#marker = `${MARKER_VARIABLE}=${marker}`
+    this.#startedAt = startedAt ?? 0
     this.#groups = new Set([leader])
     if (startedAt !== undefined) this.#members.set(leader, startedAt)
   }
@@ -128,8 +131,10 @@ export class ProcessTree {
     const reapers = possibleReapers(all)
     const isKnown = ({ pid, group }: ProcessStat): boolean => this.#members.has(pid) || this.#groups.has(group)
     // The marker alone proves nothing: a daemon, such as tmux, may start a process with its client's environment.
-    const isMarkedOrphan = ({ pid, parent }: ProcessStat): boolean =>
-      reapers.has(parent) && readProcFile(pid, 'environ').split('\0').includes(this.#marker)
+    const isMarkedOrphan = ({ pid, parent, startedAt }: ProcessStat): boolean =>
+      startedAt >= this.#startedAt &&
+      reapers.has(parent) &&
+      readProcFile(pid, 'environ').split('\0').includes(this.#marker)
     const members = new Set(all.filter((one) => isKnown(one) || isMarkedOrphan(one)))
     // The loop also visits the members that it adds.
     for (const { pid } of members) {

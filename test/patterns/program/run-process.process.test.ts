@@ -1,7 +1,9 @@
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import {
   createReadStream,
   createWriteStream,
+  existsSync,
   mkdtempSync,
   readFileSync,
   realpathSync,
@@ -223,4 +225,19 @@ test("a program that dies of SIGUSR2 is reported with nodemon's cure", async () 
   const warnings = recordWarnings()
   await expect(runProcess('sh', ['-c', 'kill -USR2 $$'])).rejects.toMatchObject({ signal: 'SIGUSR2' })
   expect(warnings).toEqual([expect.stringContaining('--signal SIGTERM')])
+})
+
+test("it does not read the variables of the machine's older daemons", async ({ skip }) => {
+  skip(IMITATES_MACOS || !existsSync('/proc/self/io'), 'only Linux counts the bytes that a process reads')
+  const bytesRead = (): number => Number(/rchar: (\d+)/.exec(readFileSync('/proc/self/io', 'utf8'))![1])
+  const script = 'for n in $(seq 50); do sleep 600 >/dev/null 2>&1 & echo $!; done'
+  const daemons = execFileSync('sh', ['-c', script], { env: { ...process.env, LARGE: 'x'.repeat(100_000) } })
+  try {
+    await runProcess('sleep', [0.05])
+    const before = bytesRead()
+    await runProcess('true')
+    expect(bytesRead() - before).toBeLessThan(25 * 100_000)
+  } finally {
+    for (const pid of String(daemons).trim().split('\n')) process.kill(Number(pid), 'SIGKILL')
+  }
 })
