@@ -1,5 +1,5 @@
 import { checkFilter } from '../durable/kind/check-filter.ts'
-import { ENTITY_CALL_MS, LIST } from '../durable/kind/protocol.ts'
+import { ENTITY_CALL_MS, LIST, SORTED_PAGE } from '../durable/kind/protocol.ts'
 import type { EntityFilter, EntityQuery, FoundEntity } from '../durable/kind/query-types.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
@@ -15,10 +15,15 @@ import type { WebEntities, WebEntityOptions, WebPortal } from './types.ts'
 
 /** Entities that a page asks for at a time. After a lost connection it asks for those again. @limit Internal */
 const LIST_SLICE = 250
+/** A sort may read the whole kind for each slice. So each slice of a sorted list is this many times the last. */
+const SLICE_GROWTH = 4
+/** A larger slice is cut after this share of the timeout, which is meant for `LIST_SLICE` entities. */
+const SLICE_TIME_SHARE = 0.25
 /** A query may wait for a repair as long as a call waits, and its own error then says more than a timeout. */
 const QUERY_MS = ENTITY_CALL_MS + 10_000
 
 type Options = Omit<WebEntityOptions, 'id'>
+type Slice<T> = { readonly items: T[]; readonly isCut: boolean }
 
 /** A kind's handle. The gateway routes a user's queries. An invited page asks any member. */
 export class PageEntities<State> implements WebEntities<State> {
@@ -44,19 +49,20 @@ export class PageEntities<State> implements WebEntities<State> {
     checkFilter('list', query)
     let { cursor } = query
     let left = option.number('a whole number from 0', (value) => value >= 0)(query.limit ?? Infinity, 'limit')
-    while (left > 0) {
-      const limit = Math.min(left, LIST_SLICE)
-      const found = (await this.#request({ ...query, cursor, limit })) as FoundEntity<State>[]
-      if (found.length > 0) cursor = found.at(-1)!.cursor
-      left = found.length < limit ? 0 : left - limit
-      yield* found
+    const largest = query.orderBy === undefined ? LIST_SLICE : SORTED_PAGE
+    for (let size = LIST_SLICE; left > 0; size = Math.min(SLICE_GROWTH * size, largest)) {
+      const limit = Math.min(left, size)
+      const { items, isCut } = await this.#request<FoundEntity<State>>({ ...query, cursor, limit })
+      if (items.length > 0) cursor = items.at(-1)!.cursor
+      left = items.length === limit || isCut ? left - items.length : 0
+      yield* items
     }
   }
 
   async count(filter: EntityFilter = {}): Promise<number> {
     checkFilter('count', filter)
-    const [count] = await this.#request({ ...filter, count: true })
-    return count as number
+    const { items } = await this.#request<number>({ ...filter, count: true })
+    return items[0]!
   }
 
   with(options: Options): WebEntities<State> {
@@ -64,7 +70,7 @@ export class PageEntities<State> implements WebEntities<State> {
     return new PageEntities(this.#session, this.#directory, this.kind, layerOptions(this.#options, checked))
   }
 
-  async #request(request: object): Promise<unknown[]> {
+  async #request<T>(request: object): Promise<Slice<T>> {
     const { timeoutMs = QUERY_MS, signals } = this.#options
     const functionId = `${this.kind}#${LIST}`
     const scope = new CallScope(
@@ -73,14 +79,18 @@ export class PageEntities<State> implements WebEntities<State> {
       { signals, timeoutMs },
       `listing the entities '${this.kind}'`,
     )
-    const read = async (portal: WebPortal): Promise<unknown[]> => await readAll(portal.stream(functionId, request))
+    const cutAt = performance.now() + SLICE_TIME_SHARE * timeoutMs
+    const read = (portal: WebPortal): Promise<Slice<T>> => readSlice(portal.stream(functionId, request), cutAt)
     const attempts = new EntityAttempts(this.#session, this.#directory, this.kind)
     return await scope.translate(attempts.request(functionId, scope, read))
   }
 }
 
-async function readAll(stream: AsyncIterable<unknown>): Promise<unknown[]> {
-  const items = []
-  for await (const item of stream) items.push(item)
-  return items
+async function readSlice<T>(stream: AsyncIterable<unknown>, cutAt: number): Promise<Slice<T>> {
+  const items: T[] = []
+  for await (const item of stream) {
+    items.push(item as T)
+    if (items.length >= LIST_SLICE && performance.now() > cutAt) return { items, isCut: true }
+  }
+  return { items, isCut: false }
 }

@@ -1,7 +1,7 @@
 import { describeError } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
-import type { QueryPage, QueryRequest, Refusal, Reply } from '../kind/protocol.ts'
-import { fromBytes, pack, splitPath, STORE_PAGE, toBytes } from '../store/format.ts'
+import { type QueryPage, type QueryRequest, type Refusal, type Reply, SORTED_PAGE } from '../kind/protocol.ts'
+import { fromBytes, pack, splitPath, toBytes } from '../store/format.ts'
 import type { FoundRow } from '../store/match-rows.ts'
 import { refuseNewer, shownStateOf } from '../transaction/transaction.ts'
 import { cursorOf } from './cursor.ts'
@@ -24,7 +24,8 @@ export async function answerQuery(
   const forUser = user === undefined ? undefined : new UserFinder(finder, user, query, choicesTag)
   try {
     if (request.count === true) return [await (forUser?.count() ?? finder.count(query))]
-    const limit = Math.max(1, Math.min(request.limit ?? STORE_PAGE, STORE_PAGE))
+    const most = forUser?.isSortedByStore === false ? SORTED_PAGE : finder.largestPage(query)
+    const limit = Math.max(1, Math.min(request.limit ?? most, most))
     const { rows, isLast } = await (forUser?.page(limit) ?? finder.page(query, limit))
     const items = rows.map((row): QueryPage['items'][number] => [
       splitPath(row.path).key,

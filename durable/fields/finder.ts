@@ -1,7 +1,8 @@
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { Kind } from '../kind/kind.ts'
-import type { Refusal } from '../kind/protocol.ts'
+import { type Refusal, SORTED_PAGE } from '../kind/protocol.ts'
 import { STORE_PAGE } from '../store/format.ts'
+import { givesOrder } from '../store/index-use.ts'
 import { firstPage, type FoundRow, isFullPage, isSelected } from '../store/match-rows.ts'
 import type { StoreFilter } from '../store/store-queries.ts'
 import type { Store } from '../store/store.ts'
@@ -40,7 +41,13 @@ export class Finder {
     this.#store = store
   }
 
-  /** @param limit 1 to 1,000 */
+  largestPage(query: Query): number {
+    const index = chooseIndex(this.kind.indexes, query)
+    const isInOrder = query.order.length === 0 || (index !== undefined && givesOrder(index, query))
+    return isInOrder || this.#store.supportsAnyLimit !== true ? STORE_PAGE : SORTED_PAGE
+  }
+
+  /** @param limit 1 to {@link largestPage} */
   async page(query: Query, limit: number): Promise<Page> {
     if (usedFields(query).length === 0) return await this.#pageByKeys(query, limit)
     const { order, after } = query

@@ -52,14 +52,14 @@ export class UserFinder {
   async #fillPage(limit: number): Promise<Page> {
     const { order } = this.#query
     const builder = new PageBuilder({ order, limit })
-    for await (const row of this.#views(this.#query, limit)) {
+    for await (const row of this.#views(this.#query, this.isSortedByStore ? limit : STORE_PAGE)) {
       if (isSelected(this.#query, row)) builder.add(row)
-      if (this.#isSortedByStore() && builder.isFull) return { rows: builder.finish().rows, isLast: false }
+      if (this.isSortedByStore && builder.isFull) return { rows: builder.finish().rows, isLast: false }
     }
     return builder.finish()
   }
 
-  #isSortedByStore(): boolean {
+  get isSortedByStore(): boolean {
     return !this.#query.order.some(({ field }) => this.#private.includes(field))
   }
 
@@ -70,8 +70,8 @@ export class UserFinder {
     const not = query.not?.filter(({ field }) => !this.#private.includes(field))
     // Even if the rows are sorted here, the store must give them their public fields.
     const order = query.order.filter(({ field }) => !this.#private.includes(field))
-    let rest: Query = { ...query, where, not, order, after: this.#isSortedByStore() ? query.after : undefined }
-    for (let limit = firstLimit; ; limit = Math.min(STORE_PAGE, READ_GROWTH * limit)) {
+    let rest: Query = { ...query, where, not, order, after: this.isSortedByStore ? query.after : undefined }
+    for (let limit = firstLimit; ; limit = Math.min(this.#finder.largestPage(rest), READ_GROWTH * limit)) {
       const { rows, isLast } = await this.#finder.page(rest, limit)
       for (const row of rows) {
         const shown = this.#show(row)

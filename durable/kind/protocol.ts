@@ -23,6 +23,8 @@ export const MAX_CLOSED_CALLS = 256
 export const ORDER_KEPT_MS = 10 * 60 * 1_000
 /** One gateway's watches of one kind at one replica. @limit Pages */
 export const MAX_FEED_WATCHES = 1_000_000
+/** Entities in one page of a list that no index sorts. Each such page reads all matches again. @limit Internal */
+export const SORTED_PAGE = 4_000
 /** The starts in one request of `startMany`. @limit Protocol */
 export const MAX_BATCH_STARTS = 1_000
 

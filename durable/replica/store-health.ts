@@ -76,6 +76,7 @@ export class StoreHealth {
       location: store.location,
       hasSingleWriter: store.hasSingleWriter,
       supportsNot: store.supportsNot,
+      supportsAnyLimit: store.supportsAnyLimit,
       [Symbol.asyncDispose]: async () => await store[Symbol.asyncDispose](),
     }
     // Indexing is not watched, because it may take hours. Its caller reports a failure.

@@ -6,7 +6,7 @@ type Opened = FieldStore & Partial<AsyncDisposable>
 export function lazyFields(
   location: string,
   open: () => Promise<Opened>,
-): FieldStore & Pick<Store, 'supportsNot'> & { close: () => Promise<void> } {
+): FieldStore & Pick<Store, 'supportsNot' | 'supportsAnyLimit'> & { close: () => Promise<void> } {
   let opening: Promise<Opened> | undefined
   let isClosed = false
   const fields = async (): Promise<Opened> => {
@@ -16,6 +16,7 @@ export function lazyFields(
   }
   return {
     supportsNot: true,
+    supportsAnyLimit: true,
     queryByFields: async (query) => await (await fields()).queryByFields(query),
     countByFields: async (filter) => await (await fields()).countByFields(filter),
     staleKinds: async (versions) => await (await fields()).staleKinds(versions),

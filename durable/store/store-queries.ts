@@ -37,7 +37,7 @@ export interface StoreQuery extends StoreFilter {
   readonly order: readonly { readonly field: string; readonly isDescending: boolean }[]
   /** Only rows that come after this one. `values` has the fields of `order`. */
   readonly after?: { readonly path: string; readonly values: StoredFields['values'] } | undefined
-  /** 0 to 1,000. */
+  /** 0 to 1,000, unless the store has `supportsAnyLimit`. */
   readonly limit: number
   /** Only without `order` and `index`. A store may stop after so many rows, matching or not, and return a short page. */
   readonly maxScanned?: number | undefined

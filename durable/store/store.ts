@@ -80,6 +80,8 @@ export interface Store extends AsyncDisposable {
   countByFields?(filter: StoreFilter): Promise<{ count: number; stale: string[] }>
   /** Optional. True if `queryByFields` and `countByFields` apply a filter's `not`. Otherwise such queries are refused. */
   readonly supportsNot?: boolean | undefined
+  /** Optional. True if `queryByFields` applies a `limit` above 1,000 too. That speeds up long sorts without an index. */
+  readonly supportsAnyLimit?: boolean | undefined
   /**
    * Optional. Returns those of some kinds that may have stale rows. Without it, a replica polls with one query for each kind.
    *

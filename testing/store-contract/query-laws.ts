@@ -131,6 +131,12 @@ export const QUERY_LAWS: Readonly<Record<string, Law>> = {
     assert.equal((await find(store, { not: [{ field: 'x', in: [] }] })).length, 4)
   }),
 
+  'applies a limit above 1,000, if it supports that': ifItQueries(async (store) => {
+    if (store.supportsAnyLimit !== true) return
+    for (const at of range(2)) await commit(store, ...range(STORE_PAGE).map((n) => row(`a/${at} ${n}`, 'sa')))
+    assert.equal((await find(store, { limit: STORE_PAGE + 1 })).length, STORE_PAGE + 1)
+  }),
+
   'continues after a row in any order, and sorts equal rows by path': ifItQueries(async (store) => {
     await commit(store, row('a/1', 'sa', 'sb'), row('a/2', 'sa', 'sa'), row('a/3', 'sb', 'sa'), row('a/4', 'sa', 'sb'))
     const orders = { '': '1234', x: '1243', X: '3421', xy: '2143', xY: '4123', Xy: '3214', XY: '3412' }

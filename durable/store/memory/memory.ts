@@ -171,6 +171,7 @@ export function openMemory(name: string, create: boolean = true): BulkStore {
       return oldest.length
     },
     supportsNot: true,
+    supportsAnyLimit: true,
     async queryByFields(query) {
       const { rows, stale } = data().select(query)
       const sorted = rows.toSorted((a, b) => compareRows(query.order, a, b))

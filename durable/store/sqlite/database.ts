@@ -194,7 +194,8 @@ export class SqliteDatabase {
   query(select: SqliteSelect): { rows: (StoredRow & { data: string })[]; stale: string[] } {
     return this.#withFields('begin', () => {
       const { sql, values } = this.#fields.statementOf(select)
-      return { rows: this.#firstPage(sql, values), stale: this.#fields.stalePaths(select, this.#settings.pageRows) }
+      const stale = this.#fields.stalePaths(select, this.#settings.pageRows)
+      return { rows: this.#firstPage(sql, values, Infinity), stale }
     })
   }
 
@@ -430,19 +431,22 @@ export class SqliteDatabase {
     })
   }
 
-  #firstPage<T extends StoredRow>(sql: string, values: readonly string[]): T[] {
+  #firstPage<T extends StoredRow>(sql: string, values: readonly string[], mostRows?: number): T[] {
     const rows = this.#sql.prepare(sql).iterate(...values)
     try {
-      return this.#page(rows as Iterator<never>)
+      return this.#page(rows as Iterator<never>, mostRows)
     } finally {
       rows.return?.()
     }
   }
 
-  #page<T extends { state: Uint8Array } | { body: Uint8Array } | { result: Uint8Array }>(rows: Iterator<T>): T[] {
+  #page<T extends { state: Uint8Array } | { body: Uint8Array } | { result: Uint8Array }>(
+    rows: Iterator<T>,
+    mostRows?: number,
+  ): T[] {
     const { pageRows, pageBytes } = this.#settings
     const page: T[] = []
-    for (let bytes = 0; page.length < pageRows && bytes <= pageBytes;) {
+    for (let bytes = 0; page.length < (mostRows ?? pageRows) && bytes <= pageBytes;) {
       const { done, value: row } = rows.next() as IteratorResult<T, undefined>
       if (done) break
       page.push(row)
