@@ -100,6 +100,10 @@ function dispatch(step: Step, input: Exclude<Input, { type: 'start' }>): void {
     case 'peers':
       links.addPeers(step, input.peers)
       return
+    case 'remembered':
+      state.remembered = input.roots
+      step.review = true
+      return
     case 'seeds':
       state.election.seeds = input.seeds
       step.review = true

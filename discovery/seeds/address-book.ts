@@ -34,7 +34,7 @@ const keptRoot: v.Shape<KeptRoot> = v.object({ peerId: v.string, addrs: v.list(v
 
 export interface AddressBookOptions {
   readonly path: string
-  readonly discovery: Pick<Discovery, 'hint' | 'onEvent' | 'state' | 'self'>
+  readonly discovery: Pick<Discovery, 'feed' | 'hint' | 'onEvent' | 'state' | 'self'>
   /** Lists the local roots, which need not be saved. */
   readonly rendezvous: Pick<Rendezvous, 'entries' | 'known'>
 }
@@ -46,7 +46,6 @@ export interface AddressBookOptions {
 export class AddressBook {
   readonly #options: AddressBookOptions
   readonly #unlisten: () => void
-  #kept: readonly KeptRoot[] = []
   #saved = ''
   #saveTimer: NodeJS.Timeout | undefined
   #written: Promise<void> = Promise.resolve()
@@ -58,16 +57,12 @@ export class AddressBook {
 
   static async open(options: AddressBookOptions): Promise<AddressBook> {
     const book = new AddressBook(options)
-    book.#kept = await readAddressBook(options.path)
-    book.#saved = JSON.stringify(book.#kept)
-    options.discovery.hint(book.#kept.slice(0, MAX_KEPT_SEEDS).map((root) => ({ ...root, eager: true })))
+    const roots = await readAddressBook(options.path)
+    book.#saved = JSON.stringify(roots)
+    options.discovery.feed({ type: 'remembered', roots })
+    options.discovery.hint(roots.slice(0, MAX_KEPT_SEEDS).map((root) => ({ ...root, eager: true })))
     book.#saveSoon()
     return book
-  }
-
-  /** The remote roots that this machine has known, the most useful first. */
-  get roots(): readonly KeptRoot[] {
-    return this.#kept
   }
 
   async close(): Promise<void> {
@@ -83,7 +78,7 @@ export class AddressBook {
 
   #saveSoon(): void {
     // The more addresses are saved already, the less a restart needs the new ones.
-    const extraMs = rosterSaveDelayMs(this.#kept.length)
+    const extraMs = rosterSaveDelayMs(this.#options.discovery.state.remembered.length)
     this.#saveTimer ??= setTimeout(() => this.#save(), KEEP_ADDRESSES_MS + extraMs)
   }
 
@@ -114,11 +109,12 @@ export class AddressBook {
     const present = without(await rendezvous.entries()).sort((a, b) => a.inc - b.inc)
     if (present.length === 0) return
     // The file has what other programs of this machine saw, and the memory has what could not be saved.
-    const known = [...present, ...(await readAddressBook(path)), ...this.#kept].filter(
+    const known = [...present, ...(await readAddressBook(path)), ...discovery.state.remembered].filter(
       ({ peerId }) => !discovery.state.banned.has(peerId),
     )
-    this.#kept = chooseKept(known)
-    const text = JSON.stringify(this.#kept)
+    const roots = chooseKept(known)
+    discovery.feed({ type: 'remembered', roots })
+    const text = JSON.stringify(roots)
     if (text === this.#saved) return
     await replacePrivateFile(path, text)
     this.#saved = text

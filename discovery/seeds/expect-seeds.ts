@@ -5,7 +5,7 @@ import { startMeshInterval } from '../../node/scopes/mesh-clock.ts'
 import type { PeerHint } from '../core/state/input.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import type { Discovery } from '../shell/discovery.ts'
-import { presenceIn } from './redial-known-roots.ts'
+import { presenceIn } from '../core/swim/lost-roots.ts'
 
 export interface ExpectedSeed {
   /** Describes it in warnings. */
@@ -42,7 +42,7 @@ export function expectSeeds(discovery: Discovery, seeds: readonly ExpectedSeed[]
 export function seedsOfJoin(discovery: Discovery, join: readonly PeerHint[]): ExpectedSeed[] {
   return join.flatMap((hint) => {
     const [endpoint] = endpointsOf(hint.addrs)
-    const isPresent = (): boolean => discovery.state.registry.hasRoot(hint.peerId) || presenceIn(discovery)(hint)
+    const isPresent = (): boolean => discovery.state.registry.hasRoot(hint.peerId) || presenceIn(discovery.state)(hint)
     return endpoint === undefined ? [] : [{ what: `the root at ${endpoint}`, isPresent }]
   })
 }

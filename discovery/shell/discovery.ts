@@ -135,6 +135,8 @@ export interface Discovery {
   report(event: Observation): void
   /** Addresses of roots that may not be known yet. */
   hint(peers: readonly PeerHint[]): void
+  /** Dials a root once, and links to it if it answers. It never rejects. */
+  dial(peerId: string, addrs: readonly string[], withinMs: number): Promise<void>
   /** Ends a search for seeds, after its hints. */
   searched(): void
   /** Says whether a root that this one was told of is missing. @param seed describes it, for warnings */
@@ -163,8 +165,8 @@ export interface Discovery {
   unclaim(id: number): void
   /** Releases all claims except those whose work still runs. Their leases run out. Waits for an arbiter's answer. */
   releaseClaims(waitMs: number): Promise<void>
-  /** Tells the election of something that it cannot see. */
-  feed(input: Extract<Input, { type: 'seeds' | 'reset' | 'arbiterWork' }>): void
+  /** Tells the core of something that it cannot see. */
+  feed(input: Extract<Input, { type: 'remembered' | 'seeds' | 'reset' | 'arbiterWork' }>): void
   /** Announces that this actor has left. An elector does so only when it is off the roll. */
   leave(): void
   /** Waits for that announcement, and makes it after this many milliseconds in any case. */
@@ -204,8 +206,8 @@ type ShellEvent =
   | { readonly type: 'linkUp' | 'linkDown'; readonly peerId: string }
   /** A peer violated the discovery or RPC protocol. */
   | { readonly type: 'breach'; readonly peerId: string; readonly why: string }
-  /** A dialled root shares no secret with this actor, or is in another mesh. */
-  | { readonly type: 'strange'; readonly peerId: string; readonly addrs: readonly string[] }
+  /** A dialled root shares no secret with this actor, or is in another mesh. Or another member has `replaced` it. */
+  | { readonly type: 'strange' | 'replaced'; readonly peerId: string; readonly addrs: readonly string[] }
   | { readonly type: 'banned' | 'unbanned'; readonly ban: Ban }
   /** The secret of the mesh has changed. */
   | { readonly type: 'rotated'; readonly epoch: number; readonly by: { readonly id: string; readonly name: string } }

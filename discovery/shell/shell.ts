@@ -20,7 +20,7 @@ import { declareQuorum } from '../core/state/quorum.ts'
 import { createCore, type CoreState } from '../core/state/state.ts'
 import { clockAfter } from '../core/state/term-offset.ts'
 import { repeatsDeaths } from '../core/swim/verdict.ts'
-import { isSecretRefused, outcomeOf } from './dial-outcome.ts'
+import { isOtherMember, isSecretRefused, outcomeOf } from './dial-outcome.ts'
 import {
   type ClaimedWork,
   type Directory,
@@ -448,7 +448,7 @@ class Shell implements Discovery {
         if (effect.unresponsive) this.#handlers.abortIfUnresponsive(effect.peerId)
         return
       case 'dial':
-        void this.#dial(effect.peerId, effect.addrs, effect.within)
+        void this.dial(effect.peerId, effect.addrs, effect.within)
         return
       case 'sign':
         this.#core.feed({ type: 'own', own: this.#record.sign(effect, effect.status) })
@@ -475,7 +475,7 @@ class Shell implements Discovery {
     this.report(event)
   }
 
-  async #dial(peerId: string, addrs: readonly string[], within: number): Promise<void> {
+  async dial(peerId: string, addrs: readonly string[], within: number): Promise<void> {
     let outcome: DialOutcome = 'reached'
     this.#noteAnswer(peerId)
     try {
@@ -484,6 +484,7 @@ class Shell implements Discovery {
       outcome = outcomeOf(error, this.#options.network.routes.isCheckingRefusal(peerId))
       this.#log.debug(`dial of ${peerId.slice(-8)} ${outcome}: ${describeError(error)}`)
       if (isSecretRefused(error)) this.report({ type: 'strange', peerId, addrs })
+      if (isOtherMember(error)) this.report({ type: 'replaced', peerId, addrs })
       if (isForeignPeer(error)) this.#warnOfForeignSeed(peerId, addrs)
       this.#noteAnswer(peerId)
     }

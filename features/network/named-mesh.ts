@@ -15,7 +15,7 @@ import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 import { addRefusal, whyRefused } from '../../nursery/runtime/readiness.ts'
 
-/** Keeps the stored ledger (secrets and bans) and the address book of a named mesh up to date, and redials the book's roots. */
+/** Keeps the stored ledger (secrets and bans) and the address book of a named mesh up to date, and finds restarted roots. */
 export function namedMesh(files: MeshFiles): FeatureHooks {
   return {
     async beforeJoin(runtime) {
@@ -42,7 +42,7 @@ export function namedMesh(files: MeshFiles): FeatureHooks {
       if (files.mount !== undefined) runtime.atEnd(followMount(files.mount, keeper, discovery, isShutOut))
       const book = await AddressBook.open({ path: files.addresses, discovery, rendezvous: files.rendezvous })
       runtime.atEnd(() => book.close())
-      runtime.atEnd(redialKnownRoots({ network, discovery, book }))
+      runtime.atEnd(redialKnownRoots({ network, discovery }))
     },
     async afterSync(runtime) {
       const { discovery, options } = runtime

@@ -34,6 +34,8 @@ export const coreLimits = {
   refusing: 64,
   /** Dead roots that are dialled at a time. */
   lostDials: 3,
+  /** Roots of the address book that are dialled at a time, while none of them is in the mesh. */
+  rememberedDials: 16,
   /** A joining root stops dialling seeds at this many links. */
   joinLinks: 3,
   /** Neighbours asked for an indirect probe. */

@@ -64,6 +64,8 @@ export type Input =
   | { readonly type: 'changed' }
   /** Addresses from the rendezvous, an invitation or the parent. */
   | { readonly type: 'peers'; readonly peers: readonly PeerHint[] }
+  /** The address book has these roots now. */
+  | { readonly type: 'remembered'; readonly roots: readonly PeerHint[] }
   /** The option `join` leads to other addresses or roots than before. */
   | { readonly type: 'seeds'; readonly seeds: Seeds }
   /** A search for seeds has ended. */

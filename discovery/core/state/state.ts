@@ -5,7 +5,7 @@ import { ClaimState } from './claim-state.ts'
 import type { Effect, Event } from './effect.ts'
 import { Election } from './election-state.ts'
 import type { Digest, Fact, VerifiedRecord } from '../registry/fact.ts'
-import type { TimerName } from './input.ts'
+import type { PeerHint, TimerName } from './input.ts'
 import { Liveness, type Lost, type Sample } from './liveness.ts'
 import { coreLimits, type CoreLimits } from '../registry/limits.ts'
 import type { Members } from '../registry/members.ts'
@@ -174,6 +174,9 @@ export class CoreState {
   readonly lost = new Map<string, Lost>()
   /** Lost roots on other machines whose ports refuse. They are dialled less often. */
   readonly refusing = new Map<string, Lost>()
+  /** The roots of the address book, and the count of their dials. */
+  remembered: readonly PeerHint[] = []
+  rememberedDials = 0
   /** When lost roots are next dialled. */
   lostAt = Infinity
   /** Set while this root checks whether a lost mesh is reachable again. */

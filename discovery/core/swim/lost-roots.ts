@@ -1,11 +1,13 @@
 import { jitter } from '../../../node/async/backoff.ts'
 import { evictOldest } from '../../../node/async/bounded.ts'
+import { endpointsOf } from '../../../node/network/connections/multiaddrs.ts'
 import { reviewSample } from './isolation.ts'
+import type { PeerHint } from '../state/input.ts'
 import type { Lost } from '../state/liveness.ts'
 import { type CoreState, ownRecord, type Step } from '../state/state.ts'
 
-/** Above this many roots, each redials lost roots proportionally less often. */
-const lostDialers = 32
+/** The roots of a mesh that redial in one interval: one for two lost roots, within these bounds. */
+const dialers = { min: 4, max: 32 }
 /** The highest multiplier of redials for a root that has lost most of its mesh. */
 export const MAX_REDIAL_MULTIPLIER = 64
 /** The multiplier grows by one for this many lost roots per remaining root. */
@@ -42,56 +44,78 @@ export function areLocal(addrs: readonly string[]): boolean {
   return addrs.every((address) => localAddress.test(address))
 }
 
-/** How many times less often a root dials absent ones. The rest of a large mesh dials too, and one contact is enough. */
-export function redialSlowdown({ liveness }: CoreState): number {
-  return Math.max(1, liveness.rings.others / lostDialers)
+/** Returns a test of whether a root is in the mesh, perhaps under a new identity. */
+export function presenceIn({ registry }: CoreState): (root: PeerHint) => boolean {
+  const taken = new Set([...registry.roots()].flatMap(({ addrs }) => endpointsOf(addrs).slice(0, 1)))
+  // A root that restarts with a new identity leaves its old ones in the address book.
+  return ({ peerId, addrs }) => registry.get(peerId) !== undefined || taken.has(endpointsOf(addrs)[0] ?? '')
 }
 
-/** Dials some lost roots. Returns the time of the next attempt. */
+/** Dials some absent roots, each at most once. Returns the time of the next round. */
 export function dialLost(step: Step): number {
   const { state, now, rng } = step
-  const { lost, limits, profile } = state
-  if (lost.size + state.refusing.size === 0) {
+  if (state.lost.size + state.refusing.size + state.remembered.length === 0) {
     state.lostAt = Infinity
     return Infinity
   }
-  const pause = profile.lostRetry * redialSlowdown(state)
+  const pause = pauseOf(state)
   // After a split, one root should dial soon, at the pace of the remaining mesh rather than the original one.
   if (state.lostAt > now + 1.5 * pause) state.lostAt = now + pause * rng()
   if (now < state.lostAt) return state.lostAt
   state.lostAt = now + jitter(pause, rng())
-  // Roots that were cut off together must find each other among all the lost roots.
-  const left = state.liveness.rings.others + 1
-  const eager = Math.max(1, Math.min(MAX_REDIAL_MULTIPLIER, Math.floor(lost.size / (mostOfAMesh * left))))
-  // Sample at random: roots that were lost together are adjacent, so a run would be biased.
-  const all = [...lost.keys()]
-  for (let count = Math.min(eager * limits.lostDials, all.length); count > 0; count--) {
-    const index = Math.floor(rng() * all.length)
-    const peerId = all[index] ?? ''
-    all[index] = all.at(-1) ?? ''
-    all.pop()
-    const { addrs, until, link } = lost.get(peerId) ?? { addrs: [], until: 0, link: undefined }
-    if (now >= until) lost.delete(peerId)
-    else if (link !== undefined && state.links.get(peerId) === link) continue
-    else if (!state.banned.has(peerId) && (state.sample !== undefined || !state.dials.has(peerId))) {
-      state.sample?.open.add(peerId)
-      step.effects.push({ type: 'dial', peerId, addrs, within: profile.dialTimeout })
-    }
-  }
-  dialRefusing(step)
+  const chosen = [...nextRemembered(state), ...nextRefusing(step), ...sampleLost(step)]
+  for (const [peerId, addrs] of new Map(chosen.map((root) => [root.peerId, root.addrs])))
+    if (state.sample !== undefined || !state.dials.has(peerId))
+      step.effects.push({ type: 'dial', peerId, addrs, within: state.profile.dialTimeout })
   // The sample may be empty.
   reviewSample(step)
   return state.lostAt
 }
 
-/** Dials one of the roots that were set aside, in turn. */
-function dialRefusing({ state, now, effects }: Step): void {
-  const { refusing, profile } = state
+/** The rest of the mesh dials too, and one contact is enough. Many lost roots suggest a partition, so more dial then. */
+function pauseOf({ lost, refusing, liveness, profile }: CoreState): number {
+  const wanted = Math.max(dialers.min, Math.min(dialers.max, (lost.size + refusing.size) / 2))
+  return profile.lostRetry * Math.max(1, liveness.rings.others / wanted)
+}
+
+/** Lost roots at random. Those that were lost together are adjacent, so a run would be biased. */
+function* sampleLost({ state, now, rng }: Step): Iterable<PeerHint> {
+  const { lost, limits } = state
+  // Roots that were cut off together must find each other among all the lost roots.
+  const left = state.liveness.rings.others + 1
+  const eager = Math.max(1, Math.min(MAX_REDIAL_MULTIPLIER, Math.floor(lost.size / (mostOfAMesh * left))))
+  const all = [...lost]
+  for (let count = Math.min(eager * limits.lostDials, all.length); count > 0; count--) {
+    const [peerId, { addrs, until, link }] = all.splice(Math.floor(rng() * all.length), 1)[0]!
+    if (now >= until) lost.delete(peerId)
+    else if (!state.banned.has(peerId) && (link === undefined || state.links.get(peerId) !== link)) {
+      state.sample?.open.add(peerId)
+      yield { peerId, addrs }
+    }
+  }
+}
+
+/** One of the roots that were set aside, in turn. */
+function nextRefusing({ state: { refusing, banned }, now }: Step): PeerHint[] {
   const [next] = refusing
-  if (next === undefined) return
+  if (next === undefined) return []
   const [peerId, lost] = next
   refusing.delete(peerId)
-  if (now >= lost.until || state.banned.has(peerId)) return
+  if (now >= lost.until || banned.has(peerId)) return []
   refusing.set(peerId, lost)
-  if (!state.dials.has(peerId)) effects.push({ type: 'dial', peerId, addrs: lost.addrs, within: profile.dialTimeout })
+  return [{ peerId, addrs: lost.addrs }]
+}
+
+/** The absent roots of the address book in turn. One that has left, or was away for a day, may be unable to dial. */
+function nextRemembered(state: CoreState): PeerHint[] {
+  const { remembered, banned, limits } = state
+  const isPresent = presenceIn(state)
+  const absent = remembered.filter((root) => !isPresent(root) && !banned.has(root.peerId) && mayReturn(root))
+  const count = Math.min(absent.length, remembered.some(isPresent) ? 1 : limits.rememberedDials)
+  return Array.from({ length: count }, () => absent[state.rememberedDials++ % absent.length]!)
+}
+
+/** A root without `listen` has a unix socket and a loopback port, and both are new at each start. */
+function mayReturn({ addrs }: PeerHint): boolean {
+  return endpointsOf(addrs).length > 0 || !addrs.some((address) => address.startsWith('/unix/'))
 }

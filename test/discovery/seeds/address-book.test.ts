@@ -34,11 +34,15 @@ async function open(
 ): Promise<{ book: AddressBook; hinted: PeerHint[]; path: string }> {
   const hinted: PeerHint[] = []
   const path = join(runtime.path, 'addresses.json')
+  const state = { registry: { roots: () => roots.values() }, banned: new Set(banned), remembered: [] as PeerHint[] }
   const discovery = {
     self: { id: 'self' },
     hint: (peers: readonly PeerHint[]) => void hinted.push(...peers),
     onEvent: (_: (event: Observation) => void) => () => {},
-    state: { registry: { roots: () => roots.values() }, banned: new Set(banned) },
+    feed: (input: { roots: PeerHint[] }) => {
+      state.remembered = input.roots
+    },
+    state,
   }
   const rendezvous = { known: [], entries: async () => await Promise.resolve(here) }
   const book = await AddressBook.open({ path, discovery, rendezvous } as unknown as Parameters<

@@ -269,6 +269,21 @@ describe('a root that was declared dead', () => {
     expect(dialsIn(160)).toBeLessThanOrEqual(coreLimits.lostDials)
   })
 
+  test.each([
+    [1, 4],
+    [8, 4],
+    [40, 20],
+    [100, 32],
+  ])('as one of %i, makes about %i roots of 41 dial in each interval', (lost, dialers) => {
+    const core = root()
+    for (let index = 0; index < 40; index++) core.meet(`k${index}`)
+    for (let index = 0; index < lost; index++) core.learn([recordFact(`z${index}`), endFact(`z${index}`)])
+    const intervals = 80
+    const dials = dialled(core.pass(intervals * lostRetry)).filter((peerId) => peerId.startsWith('z'))
+    const rounds = dials.length / Math.min(lost, coreLimits.lostDials)
+    expect((40 * rounds) / intervals / dialers).toBeCloseTo(1, 0.5)
+  })
+
   test('is dialled soon by a root that has lost a large mesh', () => {
     const core = root()
     const all = Array.from({ length: 3_200 }, (_, index) => `z${index}`)
@@ -311,6 +326,44 @@ describe('a root that was declared dead', () => {
     core.learn([recordFact('y'), recordFact('z')])
     core.learn([endFact('y'), endFact('z')])
     expect([...core.state.lost.keys()]).toEqual(['z'])
+  })
+})
+
+describe('the roots of the address book', () => {
+  const at = (peerId: string, n: number) => ({ peerId, addrs: [`/ip4/192.0.2.${n}/tcp/1/p2p/${peerId}`] })
+  const absent = Array.from({ length: 2 * coreLimits.rememberedDials }, (_, n) => at(`absent${n}`, n))
+  const ids = absent.map(({ peerId }) => peerId)
+
+  /** The dials of each of the next rounds. */
+  function rounds(core: CoreHarness, count: number): string[][] {
+    const nextRound = () => dialled(core.pass(core.state.lostAt - core.now))
+    return Array.from({ length: count }, nextRound)
+  }
+
+  test('are dialled in turn and in batches by a root that sees none of them, unless they are banned or had no port', () => {
+    const core = root()
+    const portless = { peerId: 'portless', addrs: ['/ip4/127.0.0.1/tcp/40000', '/unix/x'] }
+    core.give({ type: 'banned', peerIds: ['banned'] })
+    core.give({ type: 'remembered', roots: [at('banned', 99), portless, ...absent] })
+    expect(rounds(core, 2).flat()).toEqual(ids)
+  })
+
+  test('are dialled one at a time by any other root, unless their address is taken', () => {
+    const core = root()
+    core.meet('live', { addrs: at('live', 100).addrs })
+    core.give({ type: 'remembered', roots: [at('live', 100), at('replaced', 100), ...absent] })
+    expect(rounds(core, 3)).toEqual(ids.slice(0, 3).map((peerId) => [peerId]))
+  })
+
+  test('are dialled once in a round, also if they were declared dead, and also when that is forgotten', () => {
+    const core = root()
+    core.give({ type: 'remembered', roots: [at('z', 1)] })
+    core.learn([recordFact('z', { addrs: at('z', 1).addrs }), endFact('z')])
+    expect(rounds(core, 2)).toEqual([['z'], ['z']])
+    for (let refusal = 0; refusal < coreLimits.refusals; refusal++)
+      core.give({ type: 'dialled', peerId: 'z', outcome: 'refused' })
+    core.state.refusing.clear()
+    expect(rounds(core, 2)).toEqual([['z'], ['z']])
   })
 })
 
