@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { rm } from 'node:fs/promises'
+import { rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { areaLog } from '../../node/actor/log.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
@@ -10,6 +10,9 @@ import { saveMembership } from './membership.ts'
 import type { MeshPaths } from './mesh-paths.ts'
 import { givenSecretFile, readMounted } from './secret-file.ts'
 import { belongsTo, hasRunningRoots, nameInUse, readStoredMesh, type StoredMesh } from './stored-mesh.ts'
+
+/** A file that looks unchanged is still read at one of this many polls, because file times can be coarse. */
+const POLLS_PER_READING = 10
 
 /**
  * The file in GREENROOM_SECRET_FILE. When its content changes, the mesh takes the new secret.
@@ -23,6 +26,9 @@ export class MountedSecret {
   readonly #paths: MeshPaths
   /** The id of the last content that this machine has dealt with. Undefined for a file that it has not used before. */
   #previous: string | undefined
+  /** The file as it was before the last reading. */
+  #info: { readonly ino: number; readonly ctimeMs: number } | undefined
+  #polls = 0
 
   /** Returns undefined without the variable. @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE` */
   static async open(paths: MeshPaths): Promise<MountedSecret | undefined> {
@@ -64,7 +70,12 @@ export class MountedSecret {
 
   /** @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE` */
   async read(): Promise<void> {
+    // The reading reports why it fails.
+    const info = await stat(this.path).catch(() => undefined)
+    const looksSame = info !== undefined && info.ino === this.#info?.ino && info.ctimeMs === this.#info.ctimeMs
+    if (looksSame && ++this.#polls % POLLS_PER_READING !== 0) return
     this.secret = await readMounted(this.path)
+    this.#info = info
   }
 
   /**

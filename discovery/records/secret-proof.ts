@@ -14,7 +14,10 @@ export function proves(proof: Uint8Array | undefined, secret: Uint8Array, peerId
   return proof !== undefined && timingSafeEqual(proofOf(secret, peerId), proof)
 }
 
-/** A fingerprint that does not reveal the secret. */
+const secretIds = new WeakMap<Uint8Array, string>()
+
+/** A fingerprint that does not reveal the secret. It is cached, because a mount is compared each second. */
 export function secretIdOf(secret: Uint8Array): string {
-  return Buffer.from(deriveFrom(secret, 'greenroom/secret-id/1').subarray(0, 16)).toString('hex')
+  const derive = (): string => Buffer.from(deriveFrom(secret, 'greenroom/secret-id/1').subarray(0, 16)).toString('hex')
+  return secretIds.getOrInsertComputed(secret, derive)
 }
