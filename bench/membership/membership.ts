@@ -7,6 +7,7 @@ import { openRoots } from '../../test/hosts/support/counted/roots.ts'
 import { whyNoNetwork } from '../../test/hosts/support/network.ts'
 import { LAST_RELEASE, type Release } from '../../test/support/last-release.ts'
 import { describeMachine } from '../runner/table.ts'
+import { median } from '../timing/statistics.ts'
 import { readOptions } from './options.ts'
 import { startSerf, whyNoSerf } from './serf.ts'
 import { dials, gossip, handshakes, JOINS, type Step, STEPS } from './steps.ts'
@@ -40,9 +41,11 @@ async function measureMeshes(): Promise<void> {
   const meshes = new Map<Column, CountedMesh>()
   for (const column of options.columns) meshes.set(column, await openMesh(stack, column))
   await measureStart(meshes)
-  const rest = await atOnce(meshes, (mesh) => costOf(mesh, () => delay(options.restMs)))
-  printRows('at rest', REST_ROWS, rest)
-  for (const step of options.steps) {
+  const firstRest = await measureRest(meshes)
+  printRows('at rest', REST_ROWS, firstRest)
+  for (const [index, step] of options.steps.entries()) {
+    // Earlier steps change the cost of rest: the dead are redialled, and the code gets warmer.
+    const rest = step.isGross === true ? undefined : index === 0 ? firstRest : await measureRest(meshes)
     await measureStep(meshes, step, rest)
     if (step === STEPS.join) await delay(options.settleMs)
   }
@@ -68,19 +71,30 @@ async function measureStart(meshes: ReadonlyMap<Column, CountedMesh>): Promise<v
   printRows(`${options.roots} members start`, [dials(), handshakes(NO_WORSE), gossip()], costs)
 }
 
+async function measureRest(meshes: ReadonlyMap<Column, CountedMesh>): Promise<Map<Column, EventCost>> {
+  return await atOnce(meshes, (mesh) => costOf(mesh, () => delay(options.restMs)))
+}
+
 async function measureStep(
   meshes: ReadonlyMap<Column, CountedMesh>,
   step: Step,
-  rest: ReadonlyMap<Column, Cost>,
+  rest: ReadonlyMap<Column, Cost> | undefined,
 ): Promise<void> {
   const title = `${step.title} among ${meshes.values().next().value!.members.length}`
-  const costs = new Map<Column, EventCost>()
-  for (const [column, mesh] of meshes) costs.set(column, withoutRest(await step.play(mesh), rest.get(column)!))
-  printRows(title, step.rows, costs)
+  const costs = new Map<Column, EventCost[]>()
+  for (let played = 0; played < (step.times ?? 1); played++)
+    for (const [column, mesh] of meshes)
+      costs.getOrInsert(column, []).push(withoutRest(await step.play(mesh), rest?.get(column)))
+  printRows(title, step.rows.map(medianOf), costs)
+}
+
+function medianOf(row: Row): Row<EventCost[]> {
+  return { ...row, read: (costs) => median(costs.map((cost) => row.read(cost))) }
 }
 
 /** Subtracts the CPU time and the bytes that the members would have spent anyway. */
-function withoutRest(cost: EventCost, rest: Cost): EventCost {
+function withoutRest(cost: EventCost, rest: Cost | undefined): EventCost {
+  if (rest === undefined) return cost
   const share = cost.memberSeconds / rest.memberSeconds
   return { ...cost, cpuMs: cost.cpuMs - share * rest.cpuMs, bytes: cost.bytes - share * rest.bytes }
 }

@@ -17,7 +17,7 @@ export interface Options {
   readonly hasSlowPublisher: boolean
   /** Milliseconds in which old links close after the start and after the joins. */
   readonly settleMs: number
-  /** Milliseconds over which the cost of rest is read. */
+  /** Milliseconds over which the cost of rest is read, before each step. */
   readonly restMs: number
 }
 
@@ -30,13 +30,13 @@ export function readOptions(): Options {
       columns: { type: 'string', default: COLUMNS.join() },
       steps: { type: 'string', default: STEP_NAMES.filter((name) => name !== 'ten').join() },
       settle: { type: 'string' },
-      rest: { type: 'string', default: '30' },
+      rest: { type: 'string', default: '10' },
     },
   })
   const profile = oneOf('--profile', values.profile, ['lan', 'wan'] as const)
   const names = values.steps.split(',').map((name) => oneOf('--steps', name, STEP_NAMES))
   const steps: Step[] = names.filter((name) => name !== 'start' && name !== 'slow').map((name) => STEPS[name])
-  const kills = steps.reduce((sum, step) => sum + (step.kills ?? 0), 0)
+  const kills = steps.reduce((sum, step) => sum + (step.kills ?? 0) * (step.times ?? 1), 0)
   return {
     roots: atLeast('--roots', values.roots, kills + 2),
     profile,

@@ -12,11 +12,19 @@ const CHANGES = 8
 const CHANGE_PERIOD_MS = 700
 /** Milliseconds that are counted after a join, a change or a broadcast. Serf repeats a message for about as long. */
 const AFTER_MS = 5_000
+/** Milliseconds over which the redials of dead members are counted. */
+const REDIALS_MS = 20_000
+/** Single crashes. The rows show their median, because one costs little more than the noise of the rest. */
+const CRASHES = 3
 
 export interface Step {
   readonly title: string
-  /** The members that it kills. */
+  /** The members that it kills each time. */
   readonly kills?: number
+  /** How often it is played; default once. */
+  readonly times?: number
+  /** Whether its figures include the cost of rest. */
+  readonly isGross?: boolean
   play(mesh: CountedMesh): Promise<EventCost>
   readonly rows: readonly Row[]
 }
@@ -33,6 +41,7 @@ export const dials = row('dials', (cost) => cost.dials)
 export const handshakes = row('handshakes', (cost) => cost.handshakes)
 export const gossip = row('gossip messages', (cost) => cost.gossip)
 
+// The ratios below 1 are gains over 0.8.0. They become `NO_WORSE` when that is no longer the last release.
 export const STEPS = {
   join: {
     title: 'a join',
@@ -47,20 +56,27 @@ export const STEPS = {
   crash: {
     title: 'a crash',
     kills: 1,
+    times: CRASHES,
     play: (mesh) => crash(mesh, 1),
-    rows: [known(), cpu(NO_WORSE), dials(NO_WORSE), handshakes(), gossip()],
+    rows: [known(), cpu(NO_WORSE), dials({ ratio: 0.4 }), handshakes(), gossip()],
   },
   five: {
     title: 'five crashes',
     kills: 5,
     play: (mesh) => crash(mesh, 5),
-    rows: [known(), cpu(NO_WORSE), dials(NO_WORSE), handshakes(), gossip()],
+    rows: [known(), cpu(NO_WORSE), dials({ ratio: 0.45 }), handshakes(), gossip()],
+  },
+  after: {
+    title: `the ${REDIALS_MS / 1_000} s after these deaths`,
+    isGross: true,
+    play: (mesh) => costOf(mesh, () => delay(REDIALS_MS)),
+    rows: [dials({ ratio: 0.25 })],
   },
   ten: {
     title: 'ten crashes',
     kills: 10,
     play: (mesh) => crash(mesh, 10),
-    rows: [known({ value: 10 }), cpu(), dials(), handshakes(), gossip()],
+    rows: [known({ ratio: 0.3 }), cpu(), dials(), handshakes(), gossip()],
   },
   power: {
     title: 'a host loses power',
