@@ -194,8 +194,8 @@ function arrivalsOf({ arrivals }: CoreState, now: number, refOf: RefOf): Arrival
 }
 
 function dialOf({ dials }: CoreState, id: string, now: number, refOf: RefOf): DialSnapshot {
-  const { nextAt, deadline, refusals, failures } = dials.get(id)!
-  return { ...refOf(id), inMs: deadline === undefined ? msBetween(nextAt, now) : 0, refusals, failures }
+  const { nextAt, isRunning, refusals, failures } = dials.get(id)!
+  return { ...refOf(id), inMs: isRunning ? 0 : msBetween(nextAt, now), refusals, failures }
 }
 
 function claimsOf({ claims }: CoreState, refOf: RefOf): ClaimSnapshot[] {

@@ -162,7 +162,8 @@ export class Connections {
   }
 
   #connect(actor: SimulatedActor, target: SimulatedActor): void {
-    if (!actor.running || !target.running) return
+    if (!actor.running) return
+    if (!target.running) return this.#events.give(actor, { type: 'dialled', peerId: target.id, outcome: 'failed' })
     const link = this.#network.link(actor, target)
     if (link !== undefined) {
       const isRemote = actor.place !== target.place

@@ -109,8 +109,10 @@ export interface Dial {
   /** The incarnation that the addresses belong to; undefined for a seed. */
   inc: number | undefined
   nextAt: number
-  /** The timeout of the dial in progress. */
-  deadline: number | undefined
+  /** The earliest time for the dial while the mesh shows load. */
+  turnUnderLoad: number
+  /** Only the shell ends a dial, because its timeout leaves out the time in which this process could not run. */
+  isRunning: boolean
   /** Skips the concurrency limit and backoff, to verify a closed connection or to get past silent seeds. */
   urgent: boolean
   refusals: number

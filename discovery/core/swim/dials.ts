@@ -2,7 +2,7 @@ import { backoffMs, equalJitter } from '../../../node/async/backoff.ts'
 import { evictOldest } from '../../../node/async/bounded.ts'
 import type { ActorRecord } from '../../records/record.ts'
 import { areLocal, dialLost, keepAddresses } from './lost-roots.ts'
-import { dialTimeoutOf } from './overload.ts'
+import { calmAt, dialTimeoutOf } from './overload.ts'
 import { childLinks } from '../state/outbox.ts'
 import { setTimer, clearTimer, emit, ownRecord, type Dial, type Step } from '../state/state.ts'
 import { accuse } from './suspicion.ts'
@@ -12,32 +12,29 @@ import { trimLinks } from './wanted-links.ts'
 
 /** Starts the dials that are due, a few at a time, and sets the timer for the next. */
 export function planDials(step: Step): void {
-  const { state, now, rng } = step
+  const { state, now } = step
   if (state.leaving) return
-  for (const dial of state.dials.values()) {
-    if (dial.deadline === undefined || now < dial.deadline) continue
-    dial.deadline = undefined
-    onFailed(step, dial, rng())
-  }
   // A wider reach needs more dials, most of which fail.
   const atOnce = state.limits.dials * state.liveness.rings.reach
   let busy = 0
-  for (const { deadline, urgent } of state.dials.values()) if (deadline !== undefined && !urgent) busy++
+  for (const { isRunning, urgent } of state.dials.values()) if (isRunning && !urgent) busy++
   // Links to children do not help with joining.
   const enough = !state.joined && state.links.size - childLinks(state).length >= state.limits.joinLinks
   const onlyJoiners = enough && state.links.values().every(({ joining }) => joining !== undefined)
   let next = Infinity
   for (const dial of state.dials.values()) {
+    if (dial.isRunning) continue
+    const dueAt = dial.verify || now >= calmAt(state) ? dial.nextAt : Math.max(dial.nextAt, dial.turnUnderLoad)
     // The remaining seeds wait until it is clear whether they are needed. Other joiners do not replace an unknown seed.
     const held = enough && dial.inc === undefined && !(onlyJoiners && !state.registry.hasRoot(dial.peerId))
-    if (dial.deadline === undefined && now >= dial.nextAt && !held && (dial.urgent || busy < atOnce)) {
+    if (now >= dueAt && !held && (dial.urgent || busy < atOnce)) {
       if (!dial.urgent) busy++
-      const within = dialTimeoutOf(step)
-      dial.deadline = now + within * 2
-      step.effects.push({ type: 'dial', peerId: dial.peerId, addrs: dial.addrs, within })
+      dial.isRunning = true
+      dial.turnUnderLoad = -Infinity
+      step.effects.push({ type: 'dial', peerId: dial.peerId, addrs: dial.addrs, within: dialTimeoutOf(step) })
     }
     // A dial that is due but blocked starts when another ends.
-    next = Math.min(next, dial.deadline ?? (dial.nextAt > now ? dial.nextAt : Infinity))
+    if (dueAt > now) next = Math.min(next, dueAt)
   }
   next = Math.min(next, dialLost(step), trimLinks(step))
   if (next === Infinity) clearTimer(step, 'links')
@@ -48,7 +45,7 @@ export function planDials(step: Step): void {
 export function dialMoreSeeds(step: Step): void {
   const { state } = step
   if (state.joined || state.links.values().some(({ joining }) => joining === undefined)) return
-  const untried = [...state.dials.values()].filter(({ deadline, failures }) => deadline === undefined && failures === 0)
+  const untried = [...state.dials.values()].filter(({ isRunning, failures }) => !isRunning && failures === 0)
   if (untried.length === 0) return
   for (const dial of untried.slice(0, state.limits.dials)) dial.urgent = true
   planDials(step)
@@ -152,7 +149,8 @@ export function addDial(
     addrs,
     inc,
     nextAt,
-    deadline: undefined,
+    turnUnderLoad: -Infinity,
+    isRunning: false,
     urgent: false,
     refusals: 0,
     failures: 0,
@@ -174,6 +172,7 @@ export function moveTo(dial: Dial, addrs: readonly string[], inc: number | undef
   if (same) return
   dial.refusals = 0
   dial.failures = 0
-  if (dial.deadline === undefined) dial.nextAt = Math.min(dial.nextAt, now)
-  else dial.outdated = true
+  dial.turnUnderLoad = -Infinity
+  if (dial.isRunning) dial.outdated = true
+  else dial.nextAt = Math.min(dial.nextAt, now)
 }

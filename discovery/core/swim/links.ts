@@ -25,6 +25,8 @@ import { wantedLinks } from './wanted-links.ts'
 
 /** The watchers of a root that check its closed connection at once. */
 const FIRST_WATCHERS = 2
+/** The others wait this many times longer while the mesh shows load, because their checks would slow down the first. */
+const LOAD_FACTOR = 4
 
 /** Adds seeds. */
 export function addPeers(step: Step, peers: readonly PeerHint[]): void {
@@ -104,7 +106,7 @@ export function onDisconnected(step: Step, peerId: string): void {
     const addrs = record?.addrs ?? state.parentAddrs
     if (peerId === own.parent && addrs.length > 0) addDial(step, peerId, addrs, undefined, now)
   } else if (record !== undefined && record.parent === undefined && wantedLinks(step).has(peerId)) {
-    addDial(step, peerId, record.addrs, record.inc, now + redialDelay(step, peerId)).urgent = true
+    redial(step, record)
   } else if (record === undefined && link.seed !== undefined && state.registry.tombstone(peerId)?.state !== 'left') {
     // A seed disconnected before it sent its record.
     addDial(step, peerId, link.seed, undefined, now)
@@ -113,18 +115,22 @@ export function onDisconnected(step: Step, peerId: string): void {
 }
 
 /**
- * The wait before a neighbour whose connection has closed is dialled. It has probably crashed, and each check of that
+ * Plans the dial of a neighbour whose connection has closed. It has probably crashed, and each check of that
  * involves several relays. So in a large mesh its first watchers check it, and its other neighbours follow ring by
  * ring if no verdict comes. Links for elections and claims cannot wait.
  */
-function redialDelay(step: Step, peerId: string): number {
-  const { state, rng } = step
+function redial(step: Step, { peerId, addrs, inc }: ActorRecord): void {
+  const { state, now, rng } = step
   const { liveness, registry, profile } = state
   const turnsBefore = liveness.rings.ringOf(peerId, () => registry.roots()) - FIRST_WATCHERS + 1
   const isNeeded = electorsToLink(step).includes(peerId) || claimLinks(step).includes(peerId)
-  if (liveness.rings.isLarge && turnsBefore > 0 && !isNeeded) return (turnsBefore + rng()) * profile.dialFallback
+  const waitMs =
+    liveness.rings.isLarge && turnsBefore > 0 && !isNeeded ? (turnsBefore + rng()) * profile.dialFallback : 0
   // Both sides may redial. A head start avoids a duplicate connection.
-  return ownRecord(state).peerId < peerId ? 0 : profile.grace / 4
+  const headStartMs = ownRecord(state).peerId < peerId ? 0 : profile.grace / 4
+  const dial = addDial(step, peerId, addrs, inc, now + Math.max(waitMs, headStartMs))
+  dial.urgent = true
+  dial.turnUnderLoad = now + LOAD_FACTOR * waitMs
 }
 
 export function onDialled(step: Step, peerId: string, outcome: DialOutcome): void {
@@ -133,8 +139,8 @@ export function onDialled(step: Step, peerId: string, outcome: DialOutcome): voi
   const dial = state.dials.get(peerId)
   if (dial === undefined) {
     if (outcome === 'refused') onLostRefused(step, peerId)
-  } else if (dial.deadline !== undefined) {
-    dial.deadline = undefined
+  } else if (dial.isRunning) {
+    dial.isRunning = false
     if (dial.outdated) {
       dial.outdated = false
       dial.nextAt = now
@@ -194,7 +200,7 @@ export function verify(step: Step, { peerId, addrs, inc }: ActorRecord): void {
   if (addrs.length === 0) return
   const dial = state.dials.get(peerId) ?? addDial(step, peerId, addrs, inc, now)
   dial.verify = true
-  if (dial.deadline === undefined) dial.nextAt = now
+  if (!dial.isRunning) dial.nextAt = now
   planDials(step)
 }
 

@@ -75,9 +75,13 @@ export function dialTimeoutOf(step: Step): number {
 
 /** The earliest time for a verdict on a root that has been suspected since `since`. */
 export function earliestVerdict({ state }: Step, since: number): number {
+  return Math.min(calmAt(state), since + state.profile.suspicion.max * suspicionFactor)
+}
+
+/** Until this time, a recent sign of load counts. A single one is enough. */
+export function calmAt(state: CoreState): number {
   if (!isLargeMesh(state)) return -Infinity
   const { overload, health } = state.liveness
   const { max } = state.profile.suspicion
-  const calmAt = Math.max(overload.until, overload.delayedAt + max, health.lagSeenAt + max)
-  return Math.min(calmAt, since + max * suspicionFactor)
+  return Math.max(overload.until, overload.delayedAt + max, health.lagSeenAt + max)
 }

@@ -137,7 +137,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a closed connection is a reason to dial, never a verdict',
     file: 'swim/links.ts',
-    find: 'addDial(step, peerId, record.addrs, record.inc, now + redialDelay(step, peerId)).urgent = true',
+    find: 'redial(step, record)',
     replace: 'onRefused(step, { ...addDial(step, peerId, record.addrs, record.inc, now), refusals: Infinity })',
     seed: 0,
   },

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import type { Effect } from '../../../../discovery/core/state/effect.ts'
 import type { DialOutcome } from '../../../../discovery/core/state/input.ts'
 import { coreLimits } from '../../../../discovery/core/registry/limits.ts'
 import { MAX_REDIAL_MULTIPLIER } from '../../../../discovery/core/swim/lost-roots.ts'
@@ -26,7 +27,7 @@ function root(limits = {}): CoreHarness {
 function answer(core: CoreHarness, peerId: string, outcome: DialOutcome, ms: number): number {
   let dials = 0
   for (const until = core.now + ms; core.now < until;) {
-    if (core.state.dials.get(peerId)?.deadline !== undefined) {
+    if (core.state.dials.get(peerId)?.isRunning === true) {
       dials++
       core.give({ type: 'dialled', peerId, outcome })
     }
@@ -69,10 +70,13 @@ describe('roots', () => {
     expect(dialled(core.give({ type: 'dialled', peerId: 'z0', outcome: 'failed' }))).toHaveLength(1)
   })
 
-  test('a dial that is never answered is given up', () => {
+  test('a dial is neither repeated nor failed before its result, which a starved shell reports late', () => {
     const core = root()
-    core.learn([recordFact('z')])
-    expect(dialled(core.pass(4 * dialTimeout))).toContain('z')
+    expect(dialled(core.learn([recordFact('z')]))).toEqual(['z'])
+    expect(dialled(core.pass(20 * dialTimeout))).toEqual([])
+    expect(core.state.liveness.suspicions.size).toBe(0)
+    core.give({ type: 'dialled', peerId: 'z', outcome: 'refused' })
+    expect(core.state.dials.get('z')).toMatchObject({ refusals: 1, failures: 0 })
   })
 
   test('failed dials back off with jitter, and are no verdict while others reach the root', () => {
@@ -82,7 +86,7 @@ describe('roots', () => {
     let asked = 0
     const dials: number[] = []
     for (const until = core.now + 30_000; core.now < until;) {
-      const dial = core.state.dials.get('z')?.deadline !== undefined
+      const dial = core.state.dials.get('z')?.isRunning === true
       if (dial) dials.push(core.now)
       const effects = dial ? core.give({ type: 'dialled', peerId: 'z', outcome: 'failed' }) : core.pass(1)
       for (const { to, message } of sent(effects, 'probeRequest')) {
@@ -165,9 +169,33 @@ describe('a closed connection', () => {
     expect(Math.max(...waits)).toBeLessThan(4 * dialFallback)
   })
 
-  test('between electors is checked at once in a large mesh', () => {
+  test('is checked later by the other neighbours once an answer has been slow, unless a call has failed', () => {
+    const waitOf = (after: (core: CoreHarness, peerId: string) => Effect[]): number => {
+      const core = new CoreHarness(record('m', { inc: 2 }))
+      core.start()
+      for (const name of ['e0', 'e1', 'e2', 'e3', 'e4']) core.meet(name)
+      for (let index = 0; index < 30; index++) core.meet(`p${index}`, { inc: 2 })
+      const { rings } = core.state.liveness
+      const roots = () => core.state.registry.roots()
+      const peerId = [...rings.neighbours(roots)].find((id) => id.startsWith('p') && rings.ringOf(id, roots) === 4)!
+      let effects = [...core.give({ type: 'disconnected', peerId }), ...after(core, peerId)]
+      while (!dialled(effects).includes(peerId)) effects = core.pass(10)
+      return core.now / dialFallback
+    }
+    const answerSlowly = (core: CoreHarness): Effect[] => {
+      core.state.liveness.overload.delayedAt = core.now
+      return []
+    }
+    expect(waitOf(() => [])).toBeLessThan(4.1)
+    expect(waitOf(answerSlowly)).toBeGreaterThan(12)
+    expect(waitOf(answerSlowly)).toBeLessThan(16.1)
+    expect(waitOf((core, peerId) => [...answerSlowly(core), ...core.give({ type: 'lookupFailed', peerId })])).toBe(0)
+  })
+
+  test.each([false, true])('between electors is checked at once in a large mesh (under load: %s)', (isSlow) => {
     const core = new CoreHarness(record('e0'))
     core.start()
+    if (isSlow) core.state.liveness.overload.delayedAt = core.now
     const fellows = ['e1', 'e2', 'e3', 'e4']
     for (const name of fellows) core.meet(name)
     for (let index = 0; index < 30; index++) core.meet(`p${index}`, { inc: 2 })
@@ -225,7 +253,7 @@ describe('a closed connection', () => {
     core.pass(grace / 3 + 1)
     core.learn([recordFact('z', { inc: 2, addrs: ['/sim/z/2'] })])
     const again = core.give({ type: 'dialled', peerId: 'z', outcome: 'refused' })
-    expect(again).toMatchObject([{ type: 'dial', addrs: ['/sim/z/2'] }, { type: 'setTimer' }])
+    expect(again).toMatchObject([{ type: 'dial', addrs: ['/sim/z/2'] }])
     expect(core.state.dials.get('z')?.refusals).toBe(0)
   })
 
