@@ -133,7 +133,7 @@ class Attempt {
     while (!isSynced()) {
       this.#closing.signal.throwIfAborted()
       discovery.hint([hint])
-      discovery.pull(peerId)
+      discovery.feed({ type: 'pull', peerId })
       await pause(POLL_MS, {})
     }
     this.hasSynced = true

@@ -12,7 +12,7 @@ import { type Resolve, resolveSeed } from './resolve-seed.ts'
 
 export interface SeedWatchOptions {
   readonly network: Pick<Network, 'dialAddress' | 'peerId'>
-  readonly discovery: Pick<Discovery, 'hint' | 'now' | 'searched' | 'state'>
+  readonly discovery: Pick<Discovery, 'feed' | 'hint' | 'now' | 'state'>
   /** A multiaddr without a peer id. */
   readonly seed: string
   /** Called after each look-up and its dials. */
@@ -160,7 +160,7 @@ export class SeedWatch {
   #endSearch(): void {
     if (this.unanswered === undefined) return
     this.unanswered = undefined
-    this.#options.discovery.searched()
+    this.#options.discovery.feed({ type: 'searched' })
   }
 
   #warnOnce(message: string): void {

@@ -66,7 +66,7 @@ export interface DiscoveryOptions {
   readonly join?: readonly PeerHint[] | undefined
   /** Further seeds, from the address book. Unlike `join`, they are seeds only at the start. */
   readonly remembered?: readonly PeerHint[] | undefined
-  /** How many searches for further seeds a root waits for. Each ends with {@link Discovery.searched}, or by the timeout. */
+  /** How many searches for further seeds a root waits for. Each ends with the input `searched`, or by the timeout. */
   readonly searches?: number | undefined
   /** Whether a root waits only briefly for silent seeds, unless other roots run on its machine. */
   readonly waitsBriefly?: boolean | undefined
@@ -137,12 +137,8 @@ export interface Discovery {
   hint(peers: readonly PeerHint[]): void
   /** Dials a root once, and links to it if it answers. It never rejects. */
   dial(peerId: string, addrs: readonly string[], withinMs: number): Promise<void>
-  /** Ends a search for seeds, after its hints. */
-  searched(): void
   /** Says whether a root that this one was told of is missing. @param seed describes it, for warnings */
   noteSeed(seed: string, isMissing: boolean): void
-  /** Starts a sync with a neighbour, unless one is running. */
-  pull(peerId: string): void
   /** Publishes new addresses, best first, in this actor's record and in the rendezvous. */
   moved(addresses: readonly string[]): Promise<void>
   /** Re-signs this actor's record with a proof of the new secret. */
@@ -166,7 +162,7 @@ export interface Discovery {
   /** Releases all claims except those whose work still runs. Their leases run out. Waits for an arbiter's answer. */
   releaseClaims(waitMs: number): Promise<void>
   /** Tells the core of something that it cannot see. */
-  feed(input: Extract<Input, { type: 'remembered' | 'seeds' | 'reset' | 'arbiterWork' }>): void
+  feed(input: Extract<Input, { type: 'remembered' | 'searched' | 'pull' | 'seeds' | 'reset' | 'arbiterWork' }>): void
   /** Announces that this actor has left. An elector does so only when it is off the roll. */
   leave(): void
   /** Waits for that announcement, and makes it after this many milliseconds in any case. */

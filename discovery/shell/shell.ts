@@ -293,16 +293,8 @@ class Shell implements Discovery {
     this.#core.feed({ type: 'peers', peers })
   }
 
-  searched(): void {
-    this.#core.feed({ type: 'searched' })
-  }
-
   noteSeed(seed: string, isMissing: boolean): void {
     if (this.state.missingSeeds.has(seed) !== isMissing) this.#core.feed({ type: 'seedMissing', seed, isMissing })
-  }
-
-  pull(peerId: string): void {
-    this.#core.feed({ type: 'pull', peerId })
   }
 
   async moved(addresses: readonly string[]): Promise<void> {

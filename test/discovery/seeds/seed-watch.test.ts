@@ -31,7 +31,7 @@ async function look(ips: readonly string[] | Error, answer: (ip: string) => stri
       state: createCore({ profile: profiles.loopback }),
       hint: (peers) => seen.hinted.push(...peers.map(({ peerId }) => peerId)),
       now: () => 0,
-      searched: () => {
+      feed: () => {
         seen.isOver = true
       },
     },
