@@ -10,8 +10,8 @@ import { whyNoNetwork } from './support/network.ts'
 const BOUNDS = {
   start: { dials: 145, handshakes: 145, gossip: 30 },
   powerLoss: { dials: 130, handshakes: 12, gossip: 12 },
-  crash: { dials: 110, handshakes: 12, gossip: 6 },
-  fiveCrashes: { dials: 280, handshakes: 40, gossip: 25 },
+  crash: { dials: 50, handshakes: 12, gossip: 6 },
+  fiveCrashes: { dials: 200, handshakes: 40, gossip: 25 },
   // Each subscriber tests with one dial whether the publisher is only busy.
   slowPublisher: { dials: 7, handshakes: 7, gossip: 1 },
 }
