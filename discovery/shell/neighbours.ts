@@ -54,9 +54,8 @@ async function openStream(
   peer: string,
   addresses: readonly string[],
   signal: AbortSignal,
-  withinMs?: number,
 ): Promise<Stream> {
-  const connection = await network.connect(peer, addresses, signal, withinMs)
+  const connection = await network.connect(peer, addresses, signal)
   return await connection.newStream(DISCOVERY_PROTOCOL, { signal })
 }
 
@@ -129,7 +128,7 @@ export class Neighbours {
 
   async #dial(peer: string, addresses: readonly string[], withinMs: number): Promise<void> {
     const open = async (signal: AbortSignal): Promise<Stream> =>
-      await openStream(this.#network, peer, addresses, signal, withinMs)
+      await openStream(this.#network, peer, addresses, signal)
     const early = this.#early?.peer === peer ? await this.#early.stream : undefined
     this.#early = undefined
     const isOpen = early?.status === 'open'

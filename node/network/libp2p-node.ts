@@ -6,7 +6,7 @@ import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { GreenroomError } from '../errors/errors.ts'
 import type { BlockedPeers } from './connections/blocked-peers.ts'
 import { ConnectionMonitor, type MonitorComponents } from './connections/connection-monitor.ts'
-import { DIAL_TIMEOUT_MS, type Libp2pComponents } from './connections/dialling.ts'
+import { ACCEPTED_DIAL_MS, DIAL_TIMEOUT_MS, type Libp2pComponents } from './connections/dialling.ts'
 import { joinEncrypter } from './security/join-endpoint.ts'
 import { readEnvSwitch } from '../input/environment.ts'
 import { lazyRelay, relayTransport } from './nat/lazy-relay.ts'
@@ -41,7 +41,7 @@ export const MAX_STREAMS_PER_PEER = 2_048
 export const OTHER_STREAMS = 256
 /** Connections of one actor. Beyond that, libp2p closes some. @limit Internal */
 export const MAX_CONNECTIONS = 4_096
-/** Connections to one peer. One more closes the oldest. @limit Internal */
+/** Connections to one peer. One more closes the one with the fewest streams. @limit Internal */
 // Simultaneous dials need two, and reconnects after unnoticed failures need more.
 export const MAX_CONNECTIONS_PER_PEER = 8
 /** Bytes in the window of a yamux stream. The streams of calls have their own windows instead. @limit Internal */
@@ -131,6 +131,7 @@ export async function startNode(
       inboundConnectionThreshold: Number.POSITIVE_INFINITY,
       maxIncomingPendingConnections: MAX_INBOUND_HANDSHAKES,
       dialTimeout: DIAL_TIMEOUT_MS,
+      addressDialTimeout: ACCEPTED_DIAL_MS,
       inboundUpgradeTimeout: MAX_HANDSHAKE_MS,
       // A stream that was opened ahead cannot be opened again, so its answer waits for a caller that does not read.
       ...(options.servesGuests !== true && { inboundStreamProtocolNegotiationTimeout: DAY_MS }),
@@ -144,9 +145,9 @@ export async function startNode(
       denyOutboundEncryptedConnection: (peer) => blocked.has(peer.toString()),
       denyInboundEncryptedConnection: (peer) => {
         if (blocked.has(peer.toString())) return true
-        const open = node.getConnections(peer)
-        for (const oldest of open.slice(0, Math.max(0, open.length + 1 - MAX_CONNECTIONS_PER_PEER)))
-          oldest.abort(new Error(`more than ${MAX_CONNECTIONS_PER_PEER} connections of one peer`))
+        const open = node.getConnections(peer).toSorted((a, b) => a.streams.length - b.streams.length)
+        for (const spare of open.slice(0, Math.max(0, open.length + 1 - MAX_CONNECTIONS_PER_PEER)))
+          spare.abort(new Error(`more than ${MAX_CONNECTIONS_PER_PEER} connections of one peer`))
         return false
       },
       denyInboundRelayReservation: (peer) => {

@@ -5,12 +5,14 @@ import type { GossipSub } from '@libp2p/gossipsub'
 import type { Connection, Libp2p, Listener } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
+import { setNewest } from '../async/bounded.ts'
 import { bindMethods } from './bind-methods.ts'
 import { BlockedPeers } from './connections/blocked-peers.ts'
 import { outsideScopes } from '../scopes/cancel-scope.ts'
 import { ConnectionEnds } from './connections/connection-ends.ts'
 import { abortUnresponsive } from './connections/unresponsive-connections.ts'
 import { Dialling } from './connections/dialling.ts'
+import type { StartDial } from './connections/shared-dial.ts'
 import { IdleConnections } from './connections/idle-connections.ts'
 import type { DialBackClient } from './nat/dial-back.ts'
 import { DirectUpgrade } from './nat/direct-upgrade.ts'
@@ -19,6 +21,7 @@ import { forgetGonePeers } from './connections/peer-store-cleanup.ts'
 import type { NetworkOptions } from './network-options.ts'
 import {
   type Floods,
+  MAX_CONNECTIONS,
   MAX_STREAMS_PER_PEER,
   OTHER_STREAMS,
   startNode,
@@ -300,7 +303,7 @@ function wrap(
   skipProtocolWrites(node.peerStore)
   const duplicates = new DuplicateConnections(node)
   const idle = new IdleConnections(node, dialling, parts.connectionsByPeer)
-  monitor.dialAgain = async (...again) => await dialling.dialAgain(...again)
+  monitor.dialAgain = async (silent, ms, signal) => await dialling.dialAgain(silent, ms, { signal })
   monitor.bypass = async (...silent) => await routes.bypass(...silent)
   renewConnections(
     node,
@@ -308,9 +311,18 @@ function wrap(
     renewal,
   )
   forgetGonePeers(node)
-  const dial = async (address: string, signal: AbortSignal): Promise<Connection> =>
-    await outsideScopes(async () => await node.dial(multiaddr(address), { signal }))
-  const dialledAhead = new Map<string, Connection>()
+  /** By address: a connection that was dialled ahead, or whose caller has run out of time. */
+  const untaken = new Map<string, Connection>()
+  const dial = async (address: string, signal: AbortSignal): Promise<string> => {
+    const start: StartDial = async (options) => {
+      const connection = await node.dial(multiaddr(address), options)
+      setNewest(untaken, address, connection, MAX_CONNECTIONS)
+      return connection
+    }
+    const ready = untaken.get(address)
+    if (ready?.status === 'open') return ready.remotePeer.toString()
+    return (await outsideScopes(() => dialling.dialOf(address, start)).join(signal)).remotePeer.toString()
+  }
   return {
     peerId: node.peerId.toString(),
     addresses: () => announcedAddresses(node, parts.addressManager),
@@ -338,16 +350,8 @@ function wrap(
         since: timeline.open,
         streams: streams.length,
       })),
-    dialAddress: async (address, signal) => {
-      const ahead = dialledAhead.get(address)
-      dialledAhead.delete(address)
-      return (ahead?.status === 'open' ? ahead : await dial(address, signal)).remotePeer.toString()
-    },
-    dialAhead: async (address, signal) => {
-      const connection = await dial(address, signal)
-      dialledAhead.set(address, connection)
-      return connection.remotePeer.toString()
-    },
+    dialAddress: async (address, signal) => await dial(address, signal).finally(() => untaken.delete(address)),
+    dialAhead: dial,
     isConnected: (peer) => node.getConnections(peerIdFromString(peer)).length > 0,
     drop: (peer, reason, ms) => {
       blocked.block(peer, ms)

@@ -24,6 +24,18 @@ export function onAbort(signals: readonly AbortSignal[], callback: Callback): ()
   return unsubscribe
 }
 
+/** Waits for `work` until the signal aborts. The work itself goes on. */
+export async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return await work
+  const aborted = Promise.withResolvers<never>()
+  const unsubscribe = onAbort([signal], aborted.reject)
+  try {
+    return await Promise.race([aborted.promise, work])
+  } finally {
+    unsubscribe()
+  }
+}
+
 function add(signal: AbortSignal, callback: Callback): void {
   let callbacks = callbacksOfSignals.get(signal)
   if (callbacks === undefined) {

@@ -10,7 +10,8 @@ import { newClient } from './driver.ts'
 import { CORRECT_LOGIN, Fault, faultOf, isFromServer, joinFaults, readOnlyFault } from './errors.ts'
 import { Login } from './login.ts'
 import type { Host, Settings, Target } from './settings.ts'
-import { type Encryption, type Endpoint, NO_TLS, openSocket, socketPath, unlessAborted } from './socket.ts'
+import { unlessAborted } from '../../../node/scopes/on-abort.ts'
+import { type Encryption, type Endpoint, NO_TLS, openSocket, socketPath } from './socket.ts'
 import { allowsPlainText, handshakeFault, type SslMode } from './tls.ts'
 
 /** Where builds of libpq look for the Unix socket. */

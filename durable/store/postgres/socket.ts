@@ -1,7 +1,7 @@
 // Opens a socket to PostgreSQL, with or without TLS. `pg` could not fall back to plain text, nor encrypt a cancel request.
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls, TLSSocket } from 'node:tls'
-import { onAbort } from '../../../node/scopes/on-abort.ts'
+import { unlessAborted } from '../../../node/scopes/on-abort.ts'
 import { Fault } from './errors.ts'
 import type { Settings } from './settings.ts'
 import { handshakeFault, tlsOptions } from './tls.ts'
@@ -73,17 +73,6 @@ export async function sendCancel(
 
 export async function destroySocket(socket: Socket): Promise<void> {
   if (!socket.closed) await new Promise((closed) => socket.once('close', closed).destroy())
-}
-
-/** Waits for `work` until the signal aborts. The caller ends the work. */
-export async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  const aborted = Promise.withResolvers<never>()
-  const unsubscribe = onAbort([signal], aborted.reject)
-  try {
-    return await Promise.race([aborted.promise, work])
-  } finally {
-    unsubscribe()
-  }
 }
 
 async function askForTls(socket: Socket, signal: AbortSignal): Promise<boolean> {

@@ -165,10 +165,11 @@ export class ConnectionMonitor implements Startable {
       return abort(connection, 'the other host has stopped acknowledging packets')
     // The ping may be queued behind data. Only a second sample shows whether that moves.
     if (silence.checks === OVERDUE_CHECKS && bytes > 0 && !timesOut) return
-    const working = this.#othersOfPeer(watched).filter((other) => !isOverdue(other))
+    const others = this.#othersOfPeer(watched)
+    const working = others.filter((other) => !isOverdue(other))
     for (const other of working) void this.#compare(watched, other.connection)
-    if (working.length > 0 || silence.checks < silence.nextDialAt) return
-    // Each dial waits twice as long, because abandoned sockets fill a busy peer's accept queue.
+    // A peer that is silent on several connections is probably busy, and would gain another with each silence.
+    if (working.length > 0 || silence.checks < silence.nextDialAt * 4 ** others.length) return
     silence.nextDialAt = 2 * silence.checks
     const { signal } = silence
     if (this.dialAgain === undefined || signal.aborted) return

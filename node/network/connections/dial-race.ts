@@ -54,6 +54,6 @@ export async function firstToAnswer<A, T>(
     won = true
     clearTimeout(timer)
     signal.removeEventListener('abort', onAbort)
-    for (const loser of attempts.values()) loser.abort(new Error('another address answered first, or the dial is over'))
+    for (const loser of attempts.values()) loser.abort(signal.reason ?? new Error('another address answered first'))
   }
 }

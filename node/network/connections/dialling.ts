@@ -9,25 +9,21 @@ import { PeerRecords } from './peer-records.ts'
 import { MAX_HANDSHAKE_MS } from '../libp2p-internals/inbound-handshakes.ts'
 import { Liveness } from './liveness.ts'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
-import { onAbort } from '../../scopes/on-abort.ts'
+import { onAbort, unlessAborted } from '../../scopes/on-abort.ts'
 import { ipOf, isOwn, localInterfaces, reachOf } from './local-interfaces.ts'
 import { isExternalAddress, isRelayed, withPeer } from './multiaddrs.ts'
 import { bestOf } from './duplicate-connections.ts'
 import { NoRoute } from './dial-refusal.ts'
-import { SOCKET_CONNECTED } from '../transports/transport-addresses.ts'
+import { type DialOptions, SharedDial, type StartDial } from './shared-dial.ts'
 
-/** Milliseconds that a dial may take, handshake included, unless the peer is alive and busy. */
+/** Milliseconds that a dial may take, handshake included, unless the peer's system has accepted it. */
 export const DIAL_TIMEOUT_MS = 5_000
-
-/** Progress events after which only the peer's answer is missing: its system, or its relay, has accepted the connection. */
-const ACCEPTED = new Set([SOCKET_CONNECTED, 'upgrader:encrypt-outbound-connection', 'circuit-relay:open-hop-stream'])
-
-type OnProgress = (event: { readonly type: string }) => void
+/** Milliseconds that an accepted dial may take, unless a call waits for a living peer. @limit Internal */
+// A proxy may accept a connection and lose it, which only a new dial cures.
+export const ACCEPTED_DIAL_MS = 30_000
 
 /** Options passed on to the transport and the upgrader. */
-export interface TransportDialOptions {
-  readonly signal: AbortSignal
-  readonly onProgress?: OnProgress
+export interface TransportDialOptions extends DialOptions {
   readonly localAddress?: string
   readonly localPort?: number
   /** Whether this side starts the handshakes; default true. */
@@ -38,17 +34,12 @@ export interface TransportDialOptions {
   readonly onDemand?: boolean
 }
 
-interface RaceOptions extends Partial<Pick<TransportDialOptions, 'signal' | 'directOnly'>> {
+interface RaceOptions extends Pick<TransportDialOptions, 'directOnly'> {
+  readonly signal?: AbortSignal | undefined
   /** Collects the addresses that accepted a connection and then were silent. */
-  readonly stalled?: Set<Multiaddr>
+  readonly stalled?: Set<string>
   /** Asked whenever the time is up. True starts it again. */
   readonly keepWaiting?: () => boolean
-}
-
-interface DialLimits {
-  readonly signal: AbortSignal | undefined
-  /** Whether a dial that the peer's system has accepted may take until the signal aborts. */
-  readonly isPatient: boolean
 }
 
 /** The libp2p components that we use directly. libp2p exposes them only to services. */
@@ -100,6 +91,7 @@ export class Dialling {
   readonly #parts: Libp2pComponents
   /** The addresses that a connection was dialled with. An observer or a guest has no address book. */
   readonly #dialledWith = new WeakMap<Connection, readonly string[]>()
+  readonly #dials = new Map<string, SharedDial>()
   readonly #closing = new AbortController()
   #book: AddressBook = () => undefined
   #giveUpPolicy = neverGiveUp
@@ -123,7 +115,7 @@ export class Dialling {
     this.#fallback = fallback
   }
 
-  /** Aborts the dials that bypass libp2p's queue. A connection made after the node stops would leak. */
+  /** Aborts all dials. A connection made after the node stops would leak. */
   close(): void {
     this.#closing.abort(new Error('the actor is stopping'))
   }
@@ -145,7 +137,7 @@ export class Dialling {
   /** Returns an open connection, or dials the peer's latest addresses and then the given ones. */
   async reach(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     const pause = this.peers.find(peer)?.pause
-    if (pause !== undefined) await abandonable(pause, signal)
+    if (pause !== undefined) await unlessAborted(pause, signal)
     const open = this.#open(peer)
     if (open !== undefined) return open
     const given = new AbortController()
@@ -154,7 +146,7 @@ export class Dialling {
       given.abort(new Error('the peer was declared dead and does not answer')),
     )
     try {
-      const connection = await abandonable(this.#connectOrRedial(peer, addresses, signal), given.signal)
+      const connection = await unlessAborted(this.#connectOrRedial(peer, addresses, signal), given.signal)
       if (addresses.length > 0) this.#dialledWith.set(connection, addresses)
       return connection
     } finally {
@@ -179,8 +171,8 @@ export class Dialling {
   async isBusy(peer: string, withinMs: number): Promise<boolean> {
     const open = this.#open(peer)
     if (open === undefined || this.isAccepted(peer)) return this.isAccepted(peer)
-    const stalled = new Set<Multiaddr>()
-    return await this.#dialAgain(open, withinMs, { stalled }).then(
+    const stalled = new Set<string>()
+    return await this.dialAgain(open, withinMs, { stalled }).then(
       () => false,
       () => stalled.size > 0,
     )
@@ -208,9 +200,9 @@ export class Dialling {
   async #connectOrRedial(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     const latest = (): string[] => this.#latest(peer, addresses)
     const running = this.peers.find(peer)?.running.get('redial') as Promise<Connection> | undefined
-    if (running !== undefined) return await abandonable(running, signal)
+    if (running !== undefined) return await unlessAborted(running, signal)
     try {
-      return await this.#connect(peer, latest(), true, { signal, isPatient: false })
+      return await this.connect(peer, latest(), signal, true)
     } catch (error) {
       if (signal?.aborted === true || error instanceof NoRoute || !this.liveness.isAlive(peer)) throw error
       const again = async (): Promise<Connection> => {
@@ -219,7 +211,7 @@ export class Dialling {
         return await dialling.catch(async () => await this.#withFallback(peer, dialling, true))
       }
       const redial = this.peers.of(peer).share('redial', async () => await outsideScopes(again))
-      return await abandonable(redial, signal)
+      return await unlessAborted(redial, signal)
     }
   }
 
@@ -236,7 +228,7 @@ export class Dialling {
     for (let ms = DIAL_TIMEOUT_MS; ; ms = Math.min(2 * ms, MAX_HANDSHAKE_MS)) {
       const all = this.#filter(peer, latest())
       const addresses = new Set([...all.filter(isUnix), ...dialableFromHere(all)])
-      const stalled = new Set<Multiaddr>()
+      const stalled = new Set<string>()
       const dialled = open() ?? (await this.#race(peer, [...addresses], ms, { stalled }).catch(() => undefined))
       const connection = open() ?? dialled
       if (connection !== undefined) return connection
@@ -244,42 +236,22 @@ export class Dialling {
     }
   }
 
-  async #track(
-    peer: string,
-    dial: (onProgress: OnProgress) => Promise<Connection>,
-    onAccepted?: () => void,
-  ): Promise<Connection> {
-    const ended = new AbortController()
-    try {
-      return await dial(({ type }) => {
-        if (ended.signal.aborted || !ACCEPTED.has(type)) return
-        this.noteAccepted(peer, ended.signal)
-        onAccepted?.()
-      })
-    } finally {
-      // Without a reason, each abort would capture a stack.
-      ended.abort('the dial has ended')
-    }
-  }
-
   /**
    * Returns the best open connection, or dials only these addresses. If none answers, it tries the fallback.
    *
-   * @param withinMs the signal's timeout. A slow peer gets all of it, because abandoned dials would fill its accept queue.
+   * @param signal lets an accepted dial take more than {@link DIAL_TIMEOUT_MS}
+   * @param isCall set only by {@link reach}
    */
-  async connect(peer: string, addresses: readonly string[], signal?: AbortSignal, withinMs = 0): Promise<Connection> {
-    return await this.#connect(peer, addresses, false, { signal, isPatient: withinMs > DIAL_TIMEOUT_MS })
-  }
-
-  async #connect(peer: string, addresses: readonly string[], isCall: boolean, limits: DialLimits): Promise<Connection> {
-    const { signal } = limits
+  async connect(peer: string, addresses: readonly string[], signal?: AbortSignal, isCall = false): Promise<Connection> {
     const pause = this.peers.find(peer)?.pause
-    if (pause !== undefined) await abandonable(pause, signal)
+    if (pause !== undefined) await unlessAborted(pause, signal)
     const open = this.#open(peer)
     if (open !== undefined) return open
+    // A cancelled call leaves its dial to the next one.
+    const limit = isCall ? undefined : signal
     const dial = async (): Promise<Connection> =>
-      await this.#withFallback(peer, this.#dialLocalFirst(peer, this.#filter(peer, addresses), limits), isCall)
-    const dialled = await abandonable(outsideScopes(dial), signal)
+      await this.#withFallback(peer, this.#dialLocalFirst(peer, this.#filter(peer, addresses), limit), isCall)
+    const dialled = await unlessAborted(outsideScopes(dial), signal)
     // The peer may have dialled at the same moment.
     return this.#open(peer) ?? dialled
   }
@@ -311,11 +283,7 @@ export class Dialling {
    * Opens another direct connection to the peer of an open one. It avoids relays, because their streams would pile up at
    * a busy peer, which would take them for a flood.
    */
-  async dialAgain(connection: Connection, ms = DIAL_TIMEOUT_MS, signal?: AbortSignal): Promise<void> {
-    await this.#dialAgain(connection, ms, { ...(signal && { signal }) })
-  }
-
-  async #dialAgain(connection: Connection, ms: number, options: RaceOptions): Promise<void> {
+  async dialAgain(connection: Connection, ms = DIAL_TIMEOUT_MS, options: RaceOptions = {}): Promise<void> {
     const peer = connection.remotePeer.toString()
     const known = [...(this.#book(peer) ?? []), ...(this.#dialledWith.get(connection) ?? [])]
     if (known.length === 0 && connection.direction === 'outbound') known.push(connection.remoteAddr.toString())
@@ -327,62 +295,69 @@ export class Dialling {
   }
 
   /** Tries unix sockets first. Another machine's socket does not exist here, so it fails at once. */
-  async #dialLocalFirst(peer: string, addresses: readonly string[], limits: DialLimits): Promise<Connection> {
+  async #dialLocalFirst(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     const local = addresses.filter(isUnix)
     const rest = (addresses.length < 2 ? addresses : dialableFromHere(addresses)).filter((address) => !isUnix(address))
-    if (local.length === 0) return await this.#dial(peer, rest, limits)
+    const keepWaiting = (): boolean => signal !== undefined && this.isAccepted(peer)
+    const race = async (targets: readonly string[]): Promise<Connection> =>
+      await this.#race(peer, targets, DIAL_TIMEOUT_MS, { signal, keepWaiting }).catch(throwUnwrapped)
+    if (local.length === 0) return await race(rest)
     try {
-      return await this.#dial(peer, local, limits)
+      return await race(local)
     } catch (error) {
-      if (rest.length === 0 || limits.signal?.aborted) throw error
-      return await this.#dial(peer, rest, limits)
+      if (rest.length === 0 || signal?.aborted) throw error
+      return await race(rest)
     }
   }
 
-  async #dial(peer: string, targets: readonly string[], { signal, isPatient }: DialLimits): Promise<Connection> {
-    if (targets.some(needsLookup)) return await this.#lookUpAndDial(peer, targets, signal)
-    const keepWaiting = (): boolean => isPatient && signal?.aborted === false && this.isAccepted(peer)
-    const race = async (): Promise<Connection> =>
-      await this.#race(peer, targets, DIAL_TIMEOUT_MS, { keepWaiting }).catch(throwUnwrapped)
-    return await abandonable(this.peers.of(peer).share(`race ${targets.join()}`, race), signal)
-  }
-
-  /** Only this uses libp2p's queue, which tries addresses in turn, ends each after 6 s, and writes to the peer store. */
-  async #lookUpAndDial(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
-    try {
-      const targets = addresses.map((address) => multiaddr(withPeer(address, peer)))
-      const options = signal === undefined ? {} : { signal }
-      return await this.#track(peer, async (onProgress) => await this.#node.dial(targets, { ...options, onProgress }))
-    } catch (error) {
-      forgetIfGone(this.#node, peerIdFromString(peer))
-      throw error
-    }
-  }
-
-  async #race(
-    peer: string,
-    addresses: readonly string[],
-    ms = DIAL_TIMEOUT_MS,
-    { stalled, keepWaiting = () => false, directOnly = false, signal: cancel }: RaceOptions = {},
-  ): Promise<Connection> {
+  async #race(peer: string, addresses: readonly string[], ms: number, options: RaceOptions): Promise<Connection> {
     if (this.#blocked.has(peer)) throw new Error('the peer was dropped')
-    const attempt = async (address: Multiaddr, signal: AbortSignal): Promise<Connection> => {
-      const dial = async (onProgress: OnProgress): Promise<Connection> =>
-        await this.#parts.transportManager.dial(address, { signal, onProgress, directOnly })
-      const start = performance.now()
+    const { stalled, directOnly = false } = options
+    const attempt = async (address: string, signal: AbortSignal): Promise<Connection> => {
+      const key = directOnly && isRelayed(address) ? `direct ${address}` : address
+      const dial = this.dialOf(key, async (own) => await this.#dial(peer, address, { ...own, directOnly }), ms)
+      const ended = new AbortController()
       try {
-        return await this.#track(peer, dial, () => stalled?.add(address))
+        return await dial.join(signal, () => {
+          this.noteAccepted(peer, ended.signal)
+          stalled?.add(address)
+        })
       } catch (error) {
         // A quick failure is a refusal. A late one may be the timeout of the peer or its relay.
-        if (!signal.aborted && performance.now() - start < DIAL_TIMEOUT_MS) stalled?.delete(address)
+        if (!signal.aborted && performance.now() - dial.startedAt < DIAL_TIMEOUT_MS) stalled?.delete(address)
         throw error
+      } finally {
+        // Without a reason, each abort would capture a stack.
+        ended.abort('the dial has ended')
       }
     }
-    const discard = (late: Connection): void => late.abort(new Error('another address of the peer answered first'))
-    const targets = addresses.map((address) => multiaddr(withPeer(address, peer)))
-    const race = async (signal: AbortSignal): Promise<Connection> =>
-      await firstToAnswer(targets, attempt, discard, cancel === undefined ? signal : AbortSignal.any([signal, cancel]))
-    return await withLoopTimeout(ms, race, { signal: this.#closing.signal, keepWaiting })
+    const targets = [...new Set(addresses.map((address) => withPeer(address, peer)))]
+    // Another caller may use a connection that comes late. It is closed as a duplicate.
+    const keep = (): void => {}
+    return await withLoopTimeout(ms, async (signal) => await firstToAnswer(targets, attempt, keep, signal), options)
+  }
+
+  /** Returns the running dial of an address, or starts one. So an address never has two. */
+  dialOf(address: string, start: StartDial, ms = 0): SharedDial {
+    const running = this.#dials.get(address)
+    if (running?.isAborted === false) return running
+    const dial = new SharedDial(start, DIAL_TIMEOUT_MS, Math.max(ms, ACCEPTED_DIAL_MS), this.#closing.signal)
+    const forget = (): void => {
+      if (this.#dials.get(address) === dial) this.#dials.delete(address)
+    }
+    this.#dials.set(address, dial)
+    dial.connection.then(forget, forget)
+    return dial
+  }
+
+  /** Only libp2p's queue resolves `/dnsaddr`. It doubles the cost of a refused dial, and writes to the peer store. */
+  async #dial(peer: string, address: string, options: TransportDialOptions): Promise<Connection> {
+    const forget = (): void => forgetIfGone(this.#node, peerIdFromString(peer))
+    const connection = await (address.startsWith('/dnsaddr/')
+      ? this.#node.dial(multiaddr(address), { ...options, force: true }).finally(forget)
+      : this.#parts.transportManager.dial(multiaddr(address), options))
+    if (options.signal.aborted) connection.abort(new Error('the dial has ended'))
+    return connection
   }
 }
 
@@ -402,25 +377,7 @@ function isUnix(address: string): boolean {
   return address.startsWith('/unix/')
 }
 
-/** Whether libp2p must resolve the address first. */
-function needsLookup(address: string): boolean {
-  return address.startsWith('/dnsaddr/')
-}
-
 /** The error of the only address says more than a list of one. */
 function throwUnwrapped(error: unknown): never {
   throw error instanceof AggregateError && error.errors.length === 1 ? error.errors[0] : error
-}
-
-/** Stops waiting when the signal aborts, but lets the shared dial continue. */
-async function abandonable<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  if (signal === undefined) return await work
-  const abandoned = Promise.withResolvers<never>()
-  const unsubscribe = onAbort([signal], abandoned.reject)
-  try {
-    return await Promise.race([work, abandoned.promise])
-  } finally {
-    unsubscribe()
-    work.catch(() => {})
-  }
 }

@@ -18,7 +18,7 @@ export const OBSERVED_ADDRESS_PROTOCOL = '/greenroom/seen/1'
  * @limit Internal
  */
 export const SETTLE_MS = 1_000
-/** Milliseconds that a peer has to answer a probe. Without an answer, both connections stay open. @limit Internal */
+/** Milliseconds before an unanswered probe is repeated. Meanwhile both connections stay open. @limit Internal */
 const ANSWER_MS = 60_000
 /** Milliseconds before each further attempt to move the streams that are still on a duplicate. */
 const MOVE_AGAIN_MS = [3_000, 10_000, 30_000]
@@ -117,11 +117,12 @@ export class DuplicateConnections {
     this.#retiring.add(connection)
     for (;;) {
       const preferred = this.#replacementFor(connection)
+      if (preferred === undefined) break
       // The older connection may lead to an address that the peer has left.
-      if (preferred === undefined || !(await answers(preferred, ANSWER_MS))) break
+      if (!(await answers(preferred, ANSWER_MS))) continue
       if (connection.direction === 'outbound' && preferred.direction === 'outbound' && !(await markRetired(connection)))
-        break
-      if (!(await answers(connection, ANSWER_MS))) break
+        continue
+      if (!(await answers(connection, ANSWER_MS))) continue
       // A probe also succeeds when its connection closes, so check again.
       if (this.#replacementFor(connection) !== preferred) continue
       const ended = untilClosed(preferred)

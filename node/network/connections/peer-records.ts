@@ -20,8 +20,6 @@ export type Found = Connection | Failure | undefined
 
 /** The results of the attempts that callers share. One of each kind runs at a time. */
 interface Results {
-  /** A race of these addresses. */
-  [addresses: `race ${string}`]: Connection
   /** A dial that waits for a busy peer. */
   redial: Connection
   /** A dial that ignores open connections. */

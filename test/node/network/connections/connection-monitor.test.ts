@@ -4,6 +4,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { ActorDied } from '../../../../index.ts'
 import { TCP_KEEPALIVE_MS } from '../../../../node/network/connections/connection-monitor.ts'
+import { Dialling } from '../../../../node/network/connections/dialling.ts'
 import { relayedBy } from '../../../../node/network/connections/multiaddrs.ts'
 import type { Portal } from '../../../../rpc/caller/portal.ts'
 import { ledger, note, noteEach, resetLedger, runs } from '../../../rpc/fixtures/ledger.ts'
@@ -110,11 +111,14 @@ test.runIf(process.platform === 'linux')('the kernel keeps both ends alive witho
   await eventually('both timers run', () => timers().filter((ms) => ms <= TCP_KEEPALIVE_MS).length === 2)
 })
 
-test('a peer that is silent on new connections too is waited for', async () => {
+test('a peer that is silent on new connections too is waited for, with one more connection', async () => {
   await using route = await startRoute()
+  using dialAgain = vi.spyOn(Dialling.prototype, 'dialAgain')
   const release = route.path.hold()
   const call = route.portal.run(note, 1)
-  await eventually('it was dialled three more times', () => route.path.accepted() >= 4)
+  const dials = () => dialAgain.mock.calls.filter(([{ direction }]) => direction === 'outbound').length
+  await eventually('a dial was wanted three more times', () => dials() >= 3)
+  expect(route.path.accepted()).toBe(2)
   release()
   expect(await call).toBe(1)
 })

@@ -18,7 +18,7 @@ test(
     using link = await startSlowLink({ roundTripMs: 7_000 }, () => ({ host: '127.0.0.1', port: portOf(higher) }))
     const addresses = [`/ip4/127.0.0.1/tcp/${link.port}`]
     const start = performance.now()
-    const connection = await lower.connect(higher.peerId, addresses, AbortSignal.timeout(WITHIN_MS), WITHIN_MS)
+    const connection = await lower.connect(higher.peerId, addresses, AbortSignal.timeout(WITHIN_MS))
     expect(connection.status).toBe('open')
     expect(performance.now() - start).toBeGreaterThan(6_000)
   },
