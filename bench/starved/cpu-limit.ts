@@ -1,5 +1,5 @@
 // Starves processes of CPU time with SIGSTOP and SIGCONT, as cpulimit does. It needs no cgroup.
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 
 const TICK_MS = 4
 /** The CPU time that a stopped process saves up before it runs again. A sleeping one can save no more. */
@@ -19,15 +19,19 @@ export function limitCpu(pids: readonly number[], share: number): Disposable {
   let last = performance.now()
   const timer = setInterval(() => {
     const now = performance.now()
-    for (const one of all) account(one, share * (now - last))
+    for (const one of all.filter(exists)) account(one, share * (now - last))
     last = now
   }, TICK_MS)
   return {
     [Symbol.dispose]: () => {
       clearInterval(timer)
-      for (const pid of pids) process.kill(pid, 'SIGCONT')
+      for (const { pid } of all.filter(exists)) process.kill(pid, 'SIGCONT')
     },
   }
+}
+
+function exists({ pid }: Limited): boolean {
+  return existsSync(`/proc/${pid}`)
 }
 
 function account(one: Limited, earnedMs: number): void {

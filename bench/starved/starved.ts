@@ -1,5 +1,5 @@
 // Prints the connections of a mesh that forms with too little CPU time. bench/README.md has the options.
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -60,7 +60,8 @@ async function startStopped(builds: readonly (Release | undefined)[]): Promise<R
   const { hosts } = stack.use(makeNetwork(ROOTS))
   const seed = hosts[0]!
   const start = async (host: Host): Promise<Root> => {
-    const project = projects[hosts.indexOf(host) % projects.length]!
+    const build = hosts.indexOf(host) % builds.length
+    const project = projects[build]!
     const own = join(project, String(host.number))
     mkdirSync(own, { mode: 0o700 })
     const env = {
@@ -71,6 +72,9 @@ async function startStopped(builds: readonly (Release | undefined)[]): Promise<R
     }
     const seeds = host === seed ? {} : { join: [`${seed.address}:4001`] }
     const root = new Root(project, host, env, { profile: options.profile, ...seeds })
+    void root.exited.then(() => {
+      if (!stack.disposed) console.error(`${root.name} of ${builds[build] ?? 'this build'} has ended:\n${root.stderr}`)
+    })
     stack.defer(async () => {
       root.kill()
       await root.exited
@@ -110,7 +114,7 @@ async function starve(): Promise<number[]> {
 }
 
 function count(roots: readonly Root[]): { connections: number; handshakes: number } {
-  const all = roots.map(({ pid }) => trafficOf(pid))
+  const all = roots.filter(({ pid }) => existsSync(`/proc/${pid}/net/dev`)).map(({ pid }) => trafficOf(pid))
   return {
     connections: Math.max(...all.map(({ connections }) => connections)),
     handshakes: all.reduce((sum, { accepted }) => sum + accepted, 0),
