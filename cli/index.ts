@@ -1,7 +1,4 @@
 #!/usr/bin/env node
-import { existsSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
 import { unsupportedNode } from '../node/system/node-version.ts'
 import type { main as Main } from './main.ts'
 
@@ -13,10 +10,22 @@ if (problem !== undefined) {
   console.error(problem)
   process.exit(1)
 }
-const { main } = await start()
-process.exitCode = await main(process.argv.slice(2), process)
+// An import would evaluate every export, which makes `node:fs` load its streams and promises.
+const { existsSync } = process.getBuiltinModule('node:fs')
+const { dirname, join } = process.getBuiltinModule('node:path')
+const { fileURLToPath, pathToFileURL } = process.getBuiltinModule('node:url')
+const args = process.argv.slice(2)
+process.exitCode = (await answerQuickly()) ?? (await (await start()).main(args, process))
 // An abandoned dial would keep the process alive for seconds.
 process.stdout.write('', () => setTimeout(() => process.exit(), LINGER_MS).unref())
+
+/** The package has help and completion without the library. Returns the exit code, or undefined if it has done nothing. */
+async function answerQuickly(): Promise<number | undefined> {
+  const url = new URL('../boot/quick/index.mjs', import.meta.url)
+  if (!existsSync(url)) return undefined
+  const quick = (await import(url.href)) as { answer(args: readonly string[]): Promise<number | undefined> }
+  return await quick.answer(args)
+}
 
 /** Loads the command from the bundle if there is one, which is several times faster than loading the modules. */
 async function start(): Promise<{ main: typeof Main }> {

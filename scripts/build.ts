@@ -6,6 +6,7 @@ import { rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { writeBootBundle } from './boot-bundle.ts'
 import { writeDashboardPage } from './dashboard-page.ts'
+import { writeQuickAnswers } from './quick-answers/quick-answers.ts'
 import { writeRequireEntries } from './require-entries.ts'
 import { root } from './run-command.ts'
 import { writeWebBundle } from './web-bundle.ts'
@@ -19,4 +20,5 @@ execFileSync(process.execPath, [tsc, '-p', join(root, 'tsconfig.build.json'), '-
 writeRequireEntries(dist)
 await writeWebBundle(join(dist, 'web', 'bundle'))
 await writeBootBundle(dist, '.js', join(dist, 'boot'))
+await writeQuickAnswers(dist, join(dist, 'boot', 'quick'))
 await writeDashboardPage(join(dist, 'boot', 'dashboard'))

@@ -1,21 +1,12 @@
 import type { CommandUnknownOpts as Command } from 'commander'
-import type { MemberSnapshot } from '../../observe.ts'
-import { chooseMesh } from '../kit/mesh/choose-mesh.ts'
-import { readContexts } from '../kit/mesh/contexts.ts'
-import type { MeshView } from '../kit/mesh/mesh-view.ts'
 import { greenroomCommand } from '../program.ts'
-import { shortId, visible } from '../kit/output/text.ts'
+import { visible } from '../kit/output/text.ts'
 import { currentIo } from '../kit/io.ts'
+import type * as FromMesh from './complete-from-mesh.ts'
 
 /** Timeout in milliseconds for looking up actor and function names, while the user waits at the prompt. */
 const COMPLETION_MS = 800
 const MAX_COMPLETIONS = 500
-
-/** Completions with descriptions, or null to let the shell complete file names. */
-type Completions = readonly (readonly [value: string, description: string])[] | null
-
-/** A word that needs no quoting in any shell. */
-const PLAIN = /^[\w.@%+/#-]+$/
 
 /**
  * Prints the completions of the last word as `value<tab>description` lines, or `:files` for file names. Prints nothing
@@ -26,7 +17,7 @@ const PLAIN = /^[\w.@%+/#-]+$/
 export async function complete(words: readonly string[]): Promise<void> {
   const typed = splitValues(words.map(unquoted))
   const last = typed.at(-1) ?? ''
-  const offer = await inTime(completionsFor(greenroomCommand(), typed))
+  const offer = await completionsFor(greenroomCommand(), typed)
   const { stdout } = currentIo()
   if (offer === null) stdout.write(':files\n')
   else
@@ -107,14 +98,15 @@ function argumentAt(command: Command, at: number): string | undefined {
   return argument?.name()
 }
 
-async function completionsFor(program: Command, words: readonly string[]): Promise<Completions> {
+async function completionsFor(program: Command, words: readonly string[]): Promise<FromMesh.Completions> {
   const place = completionPosition(program, words)
   const { command, option, argument, before, options } = place
   const [declared] = descend(program, words.slice(0, -1))
   const last = words.at(-1) ?? ''
-  if (option === 'mesh' || (command === 'context add' && argument === 'mesh')) return await meshNames()
+  if (option === 'mesh' || (command === 'context add' && argument === 'mesh'))
+    return await askMesh((mesh) => mesh.meshNames())
   if (option === 'context' || (command.startsWith('context ') && command !== 'context add' && argument === 'name'))
-    return contextNames()
+    return await contextNames()
   if (option === 'allow-spawn' || option === 'output') return null
   if (option !== undefined) return named(declared.options.find(({ long }) => long === `--${option}`)?.argChoices)
   if (last.startsWith('-'))
@@ -122,10 +114,10 @@ async function completionsFor(program: Command, words: readonly string[]): Promi
       .createHelp()
       .visibleOptions(declared)
       .flatMap(({ long, description }) => (long ? [[long, visible(description)] as const] : []))
-  if (argument === 'actor') return await actorNames(options)
-  if (command === 'ban' && argument === 'member') return await rootNames(options)
-  if (argument === 'function') return await functionNames(options, before[0] ?? '')
-  if (argument === 'kind') return await kindNames(options)
+  if (argument === 'actor') return await askMesh((mesh) => mesh.actorNames(options))
+  if (command === 'ban' && argument === 'member') return await askMesh((mesh) => mesh.rootNames(options))
+  if (argument === 'function') return await askMesh((mesh) => mesh.functionNames(options, before[0] ?? ''))
+  if (argument === 'kind') return await askMesh((mesh) => mesh.kindNames(options))
   if (command === 'run' || argument === 'file') return null
   if (argument !== undefined)
     return named(declared.registeredArguments.find((one) => one.name() === argument)?.argChoices)
@@ -137,63 +129,18 @@ async function completionsFor(program: Command, words: readonly string[]): Promi
     .map((one) => [one.name(), one.description()] as const)
 }
 
-function named(values: readonly string[] = []): Completions {
+function named(values: readonly string[] = []): FromMesh.Completions {
   return values.map((value) => [value, ''] as const)
 }
 
-async function meshNames(): Promise<Completions> {
-  const { knownMeshes } = await import('../../admin.ts')
-  const known = await knownMeshes()
-  return known.map(
-    ({ name, programs }) => [name, programs === 0 ? 'no programs here' : `${programs} programs here`] as const,
-  )
-}
-
-function contextNames(): Completions {
+async function contextNames(): Promise<FromMesh.Completions> {
+  const { readContexts } = await import('../kit/mesh/contexts.ts')
   return [...readContexts().meshes].map(([name, mesh]) => [name, `mesh ${mesh}`] as const)
 }
 
-async function actorNames(options: ReadonlyMap<string, string>): Promise<Completions> {
-  await using meshView = await connect(options)
-  return namesOf(meshView.members(), shortId)
-}
-
-/** Completions for `ban`: roots, by name or full id. */
-async function rootNames(options: ReadonlyMap<string, string>): Promise<Completions> {
-  await using meshView = await connect(options)
-  const roots = meshView.members().filter(({ parent }) => parent === null)
-  return namesOf(roots, (id) => id)
-}
-
-/** @param showId formats the id that replaces a name which is ambiguous or would need quoting */
-function namesOf(members: readonly MemberSnapshot[], showId: (id: string) => string): Completions {
-  const namesakes = Map.groupBy(members, ({ name }) => name)
-  return members.map(({ name, id, modules }): readonly [string, string] => {
-    const serves = modules.length === 0 ? '' : `serves ${modules.join(', ')}`
-    const alone = namesakes.get(name)!.length === 1 && PLAIN.test(name)
-    return alone ? [name, visible(serves)] : [showId(id), visible(`${name} ${serves}`)]
-  })
-}
-
-async function functionNames(options: ReadonlyMap<string, string>, actor: string): Promise<Completions> {
-  await using meshView = await connect(options)
-  const functions = await meshView.portal(meshView.member(actor)).describe()
-  return functions.filter(({ id }) => PLAIN.test(id)).map(({ id, kind }) => [id, kind === 'stream' ? 'a stream' : ''])
-}
-
-async function kindNames(options: ReadonlyMap<string, string>): Promise<Completions> {
-  const { openChosenStore } = await import('../durable/entities/with-store.ts')
-  await using store = await openChosenStore(Object.fromEntries(options))
-  return named((await store.kinds()).map(({ kind }) => kind).filter((kind) => PLAIN.test(kind)))
-}
-
-async function connect(options: ReadonlyMap<string, string>): Promise<MeshView> {
-  const { openMeshView } = await import('../kit/mesh/mesh-view.ts')
-  return await openMeshView(chooseMesh({ mesh: options.get('mesh'), context: options.get('context') }))
-}
-
-/** Returns no completions on failure or timeout. */
-async function inTime(offer: Promise<Completions>): Promise<Completions> {
-  const late = new Promise<Completions>((resolve) => setTimeout(resolve, COMPLETION_MS, []).unref())
-  return await Promise.race([offer.catch((): Completions => []), late])
+/** Returns no completions on failure or timeout. The time begins once the library has loaded. */
+async function askMesh(ask: (mesh: typeof FromMesh) => Promise<FromMesh.Completions>): Promise<FromMesh.Completions> {
+  const offer = ask(await import('./complete-from-mesh.ts'))
+  const late = new Promise<FromMesh.Completions>((resolve) => setTimeout(resolve, COMPLETION_MS, []).unref())
+  return await Promise.race([offer.catch((): FromMesh.Completions => []), late])
 }

@@ -1,10 +1,5 @@
-import { isInvitation } from '../../node/input/find-invitation.ts'
-import { unquote } from '../../node/input/unquote.ts'
-import { CommandError, EXIT } from '../kit/command-error.ts'
-import { checkContextName, contextsFile, saveContexts, meshOf, readContexts } from '../kit/mesh/contexts.ts'
-import { givenInvitation } from '../kit/input/given-invitation.ts'
+import { contextsFile, saveContexts, meshOf, readContexts } from '../kit/mesh/contexts.ts'
 import { openOutput } from '../kit/output/output.ts'
-import { readInputLine } from '../kit/input/read-input.ts'
 import type { Column } from '../kit/output/table.ts'
 import type { SetupOptions } from '../declare/setup.ts'
 
@@ -34,25 +29,6 @@ export async function useContext(name: string, options: SetupOptions['use']): Pr
   await printResult({ name, mesh, current: true }, `mesh '${mesh}' is now the default`, options)
 }
 
-/** @param target the name of a mesh, an invitation to one, or `-` for either from the standard input */
-export async function addContext(name: string, target: string, options: SetupOptions['add']): Promise<void> {
-  checkContextName(name)
-  const contexts = readContexts()
-  const given = target === '-' ? await readInputLine() : unquote(target)
-  const mesh = isInvitation(given) ? await acceptedMesh(given) : given
-  if (!/^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$/.test(mesh))
-    throw new CommandError(
-      'BAD_NAME',
-      EXIT.usage,
-      `'${mesh.slice(0, 64)}' is neither an invitation, which begins with 'greenroom:', nor the name of a mesh: 1 to 64 letters, digits, '.', '_' or '-'`,
-    )
-  const current = options.use === true || contexts.meshes.size === 0 ? name : contexts.current
-  await saveContexts({ current, meshes: new Map([...contexts.meshes, [name, mesh]]) })
-  const more =
-    current === name ? ', which is the current one' : `: 'greenroom context use ${name}' makes it the current one`
-  await printResult({ name, mesh, current: current === name }, `context '${name}' is mesh '${mesh}'${more}`, options)
-}
-
 /** Removes a context. The machine stays in the mesh until `greenroom leave`. */
 export async function removeContext(name: string, options: SetupOptions['remove']): Promise<void> {
   const contexts = readContexts()
@@ -73,15 +49,7 @@ export async function showContextFile(options: SetupOptions['file']): Promise<vo
   else await output.line(contextsFile())
 }
 
-async function acceptedMesh(invitation: string): Promise<string> {
-  const { acceptInvitation } = await import('../../admin.ts')
-  const { rememberRoots } = await import('../kit/mesh/remember-roots.ts')
-  const { mesh, guest } = await acceptInvitation(await givenInvitation(invitation))
-  if (guest === undefined) await rememberRoots(mesh)
-  return mesh
-}
-
-async function printResult(report: ContextReport, words: string, options: SetupOptions['use']): Promise<void> {
+export async function printResult(report: ContextReport, words: string, options: SetupOptions['use']): Promise<void> {
   const output = openOutput(options.json === true)
   if (output.json) await output.document(report)
   else await output.line(words)

@@ -5,7 +5,7 @@ import { commandGroup, type Declaration, type OptionsOf, subcommand, withJson } 
 export const setupCommands = commandGroup('Set up your shell:', declare, {
   list: async () => (await import('../commands/context.ts')).listContexts,
   use: async () => (await import('../commands/context.ts')).useContext,
-  add: async () => (await import('../commands/context.ts')).addContext,
+  add: async () => (await import('../commands/add-context.ts')).addContext,
   remove: async () => (await import('../commands/context.ts')).removeContext,
   file: async () => (await import('../commands/context.ts')).showContextFile,
   completion: async () => (await import('../commands/shell-scripts.ts')).printShellScript,

@@ -70,7 +70,8 @@ function createUser(): Step {
 
 function checkProgram(): Step {
   const take = (): void => {
-    const { isOk, stderr } = attemptAsHost(['--version'])
+    // With a further argument the answer is not a recorded one, so the library loads.
+    const { isOk, stderr } = attemptAsHost(['--version', '--'])
     if (isOk) return
     const cure = "install Node and greenroom for all users, as with 'umask 022; npm install --global'"
     throw notInstalled(`the user ${HOST_USER} cannot run ${ownProgram().join(' ')}: ${cure}\n${stderr}`)

@@ -96,7 +96,7 @@ export{${chosen.map(([one, local]) => `${local} as ${one}`).join()}};
 `
 }
 
-function bindingOf(specifier: Specifier): Binding {
+export function bindingOf(specifier: Specifier): Binding {
   if (specifier.type === 'ImportSpecifier') return [nameOf(specifier.imported), specifier.local.name]
   return [specifier.type === 'ImportDefaultSpecifier' ? 'default' : '*', specifier.local.name]
 }

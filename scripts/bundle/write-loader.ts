@@ -23,7 +23,7 @@ export async function writeLoader(to: string, entries: Entries): Promise<void> {
   const folders = packages.map((_, index) => folderOf(realpathSync(to), packages, index)).slice(1)
   writeFileSync(
     join(to, 'THIRD-PARTY-LICENSES.txt'),
-    licenceNotices([...folders, findPackage(import.meta.dirname, 'acorn')!]),
+    licenceNotices([...folders, ...['acorn', 'commander'].map((name) => findPackage(import.meta.dirname, name)!)]),
   )
 }
 

@@ -118,6 +118,7 @@ export const READ_ALL_SOURCES: readonly string[] = [
   'test/package/dependencies.',
   'test/package/launchers.',
   'test/package/node-versions.',
+  'test/package/quick-answers.',
   'test/package/released-names.',
   'test/startup/bundle/',
 ]
