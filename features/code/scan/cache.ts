@@ -1,10 +1,10 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pace } from './pace.ts'
 import { statOf } from './resolver.ts'
 
-/** Entries that are kept between runs, one for each package and source file. Beyond it, the older half goes. @limit Internal */
+/** Entries that are kept for other scans, one for each package and source file. Beyond it, the older half goes. @limit Internal */
 const MAX_SCAN_CACHE_ENTRIES = 16_384
 export const HASH_LENGTH = 64
 
@@ -16,6 +16,8 @@ export const HASH_LENGTH = 64
  */
 export class Cache {
   readonly #folder: string
+  /** The entries that this project has asked for. They stay, so that a large project does not evict its own. */
+  readonly #asked = new Set<string>()
   #hasGrown = false
 
   constructor(folder: string) {
@@ -24,6 +26,7 @@ export class Cache {
 
   get(key: string, input: string): string | undefined {
     return this.#use((folder) => {
+      this.#asked.add(sha256(key))
       const text = readFileSync(join(folder, sha256(key)), 'utf8')
       const value = text.slice(HASH_LENGTH)
       return text.startsWith(sha256(input + value)) ? value : undefined
@@ -39,7 +42,8 @@ export class Cache {
   }
 
   async trim(): Promise<void> {
-    const names = (this.#hasGrown && this.#use((folder) => readdirSync(folder))) || []
+    const all = (this.#hasGrown && this.#use((folder) => readdirSync(folder))) || []
+    const names = all.filter((name) => !this.#asked.has(name))
     this.#hasGrown = false
     if (names.length <= MAX_SCAN_CACHE_ENTRIES) return
     const files = names.filter((name) => /^[\da-f]{64}$/.test(name)).map((name) => join(this.#folder, name))
@@ -60,5 +64,5 @@ export class Cache {
 }
 
 function sha256(text: string): string {
-  return createHash('sha256').update(text).digest('hex')
+  return hash('sha256', text)
 }

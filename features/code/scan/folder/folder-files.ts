@@ -186,7 +186,7 @@ export class FolderFiles {
   async #addFile(file: string): Promise<void> {
     if (this.#isSecret(file)) return void this.#reasons.set(file, 'secret')
     const pinned = await this.#context.snapshot.pin(file)
-    if (this.#isSecret(file, pinned.holdsKey)) return void this.#reasons.set(file, 'secret')
+    if (pinned.holdsKey && this.#isSecret(file, true)) return void this.#reasons.set(file, 'secret')
     this.files.set(file, pinned)
     if (this.files.size > MAX_MANIFEST_FILES) throw tooManyFiles("leave folders out with '!' in greenroom.include")
   }

@@ -272,7 +272,7 @@ class FolderScan {
     do {
       count = this.#followed.size
       const mayRun = [...this.#own.files.keys()].filter(
-        (file) => !NOT_RUN.test(relativePath(this.#memberOf(file), file)),
+        (file) => !this.#followed.has(file) && !NOT_RUN.test(relativePath(this.#memberOf(file), file)),
       )
       await this.#follow(mayRun, 'production')
       for (const [link, target] of this.#own.links) await this.#followLink(link, target)
