@@ -183,7 +183,7 @@ export function howToWrite(folder: string, error: unknown): string {
 }
 
 /** Puts this handle's writes on the disk. Unless this process {@link canFlush}, open it with `O_SYNC`. */
-export async function flushFile({ fd }: FileHandle, what: 'all' | 'data' = 'all'): Promise<void> {
+export async function flushFile({ fd }: Pick<FileHandle, 'fd'>, what: 'all' | 'data' = 'all'): Promise<void> {
   // Yarn's Plug'n'Play replaces `open`, and its handles cannot `sync`.
   if (canFlush) await promisify(what === 'all' ? fsync : fdatasync)(fd)
 }
@@ -208,11 +208,15 @@ export async function syncDirectory(path: string): Promise<void> {
   try {
     await flushFile(handle)
   } catch (error) {
-    // Not every system can flush a directory.
-    if (!['EINVAL', 'EPERM', 'EISDIR', 'ENOTSUP'].includes(codeOf(error) ?? '')) throw error
+    ignoreUnsupported(error)
   } finally {
     await handle.close()
   }
+}
+
+/** Throws the error of a flush, unless it says that this system cannot flush a directory. */
+export function ignoreUnsupported(error: unknown): void {
+  if (!['EINVAL', 'EPERM', 'EISDIR', 'ENOTSUP'].includes(codeOf(error) ?? '')) throw error
 }
 
 /** A temporary file name that identifies this process, so that leftovers of dead processes can be removed. */

@@ -1,7 +1,6 @@
 import { mkdir, readFile, readlink, realpath, rm, symlink } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { showBytes } from '../../../node/actor/show-bytes.ts'
-import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
 import { GreenroomError } from '../../../node/errors/errors.ts'
 import {
   clearTemporaryFiles,
@@ -163,8 +162,7 @@ export class CodeStore {
   async flush(version: string): Promise<void> {
     for (const tree of this.#treesOf(version).map((id) => this.#trees.get(id)!)) {
       if (this.#flushed.has(tree)) continue
-      // Two at a time leave threads of Node's pool for other work.
-      await mapConcurrently(await this.#disk.run('pathsOf', tree.id), 2, syncDirectory)
+      await this.#disk.run('flushTree', tree.id)
       this.#flushed.add(tree)
     }
     for (const name of ['trees', 'manifests', '.', '..']) await syncDirectory(join(this.folder, name))

@@ -21,8 +21,9 @@ import(url).then(({ serveDisk }) => serveDisk(place))
 
 export class DiskThread {
   readonly #worker: Worker
-  /** Replies come in the order of the requests. */
-  readonly #waiting: PromiseWithResolvers<unknown>[] = []
+  /** By the number of the request. */
+  readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>()
+  #requests = 0
   #ended: GreenroomError | undefined
 
   constructor(place: StorePlace) {
@@ -32,9 +33,10 @@ export class DiskThread {
     // The options and variables would bring in the program's preloads.
     const options = { eval: true, workerData: { url, place }, execArgv: [], env: threadEnvironment() }
     this.#worker = outsideScopes(() => new Worker(THREAD_CODE, { name: 'greenroom code store', ...options }))
-    this.#worker.on('message', (reply: Reply) => {
-      const waiting = this.#waiting.shift()
-      if (this.#waiting.length === 0 && this.#ended === undefined) this.#worker.unref()
+    this.#worker.on('message', ([request, reply]: [number, Reply]) => {
+      const waiting = this.#waiting.get(request)
+      this.#waiting.delete(request)
+      if (this.#waiting.size === 0 && this.#ended === undefined) this.#worker.unref()
       if ('value' in reply) waiting?.resolve(reply.value)
       else waiting?.reject(new GreenroomError(reply.code, reply.message))
     })
@@ -44,12 +46,13 @@ export class DiskThread {
   async run<Method extends keyof Disk>(
     method: Method,
     ...args: Parameters<Disk[Method]>
-  ): Promise<ReturnType<Disk[Method]>> {
+  ): Promise<Awaited<ReturnType<Disk[Method]>>> {
     if (this.#ended !== undefined) throw this.#ended
-    this.#worker.postMessage([method, args], [])
+    const request = ++this.#requests
+    this.#worker.postMessage([request, method, args], [])
     this.#worker.ref()
-    this.#waiting.push(Promise.withResolvers())
-    return (await this.#waiting.at(-1)!.promise) as ReturnType<Disk[Method]>
+    const { promise } = this.#waiting.getOrInsert(request, Promise.withResolvers())
+    return (await promise) as Awaited<ReturnType<Disk[Method]>>
   }
 
   /** Stops at once. The store survives that as it does a kill. */
@@ -60,21 +63,19 @@ export class DiskThread {
 
   #end(why: string): void {
     this.#ended ??= new GreenroomError('CODE_STORE_UNUSABLE', `the code cache ${why}`)
-    for (const waiting of this.#waiting.splice(0)) waiting.reject(this.#ended)
+    for (const waiting of this.#waiting.values()) waiting.reject(this.#ended)
   }
 }
 
 /** The thread's side. @public */
 export function serveDisk(place: StorePlace): void {
   const disk = new Disk(place)
-  parentPort!.on('message', ([method, args]: [keyof Disk, unknown[]]) => {
-    let reply: Reply
-    try {
-      reply = { value: Reflect.apply(disk[method], disk, args) }
-    } catch (error) {
-      reply = explain(error, place.folder)
-    }
-    parentPort!.postMessage(reply, [])
+  parentPort!.on('message', ([request, method, args]: [number, keyof Disk, unknown[]]) => {
+    const reply = (answer: Reply): void => parentPort!.postMessage([request, answer], [])
+    Promise.try((): unknown => Reflect.apply(disk[method], disk, args)).then(
+      (value) => reply({ value }),
+      (error: unknown) => reply(explain(error, place.folder)),
+    )
   })
 }
 

@@ -1,7 +1,10 @@
 // All work on the store's folder. It runs in a thread, one whole method at a time, so uploads need no locks.
+// Only a flush lets other methods run meanwhile.
 import fs from 'node:fs'
-import { join } from 'node:path'
+import { join, sep } from 'node:path'
+import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
 import { GreenroomError } from '../../../node/errors/errors.ts'
+import { flushInPool } from '../../../node/files/replace-file.ts'
 import type { KnownParts } from '../builtins.ts'
 import { DeploymentCopies } from '../copies/deployment-copies.ts'
 import { findParts, unpackManifest } from '../format/manifest-delta.ts'
@@ -12,6 +15,9 @@ import { manifestFile, treeFolder } from './layout.ts'
 import { keyOf, onDisk, type PartialFile, statOf, StoredFiles } from './stored-files.ts'
 import { storedManifest } from './stored-version.ts'
 import { buildTree, damageOf, linksOf, type StorePlace, treeBytes } from './trees.ts'
+
+/** Files that one deploy flushes at once. That leaves threads of Node's pool for other work. @limit Internal */
+const MAX_FLUSHES = 2
 
 export interface StoredTree {
   readonly id: string
@@ -236,12 +242,17 @@ export class Disk {
     else this.#sweep(files.map(keyOf))
   }
 
-  /** The paths that must be flushed for a tree to survive a power cut. */
-  pathsOf(id: string): string[] {
-    const { folder } = this.#place
-    const manifest = storedManifest(folder, id)?.manifest
-    const paths = manifest === undefined ? [] : [...manifest.files.map((file) => file.path), ...foldersOf(manifest)]
-    return [...paths.map((path) => join(treeFolder(folder, id), path)), manifestFile(folder, id)]
+  /** Makes a tree survive a power cut. It skips the files that another tree has flushed. */
+  async flushTree(id: string): Promise<void> {
+    const manifest = storedManifest(this.#place.folder, id)?.manifest
+    const top = treeFolder(this.#place.folder, id) + sep
+    await mapConcurrently(manifest?.files ?? [], MAX_FLUSHES, async ({ path }) => await this.#files.flush(top + path))
+    const folders = manifest === undefined ? [] : [...foldersOf(manifest)]
+    await this.flush([...folders.map((path) => top + path), manifestFile(this.#place.folder, id)])
+  }
+
+  async flush(paths: readonly string[]): Promise<void> {
+    await mapConcurrently(paths, MAX_FLUSHES, flushInPool)
   }
 
   /** Calls a method of one deployment's working copies. */

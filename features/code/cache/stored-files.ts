@@ -3,6 +3,7 @@ import { createHash, type Hash, hash, randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import { join, sep } from 'node:path'
 import { codeOf } from '../../../node/files/private-files.ts'
+import { flushInPool } from '../../../node/files/replace-file.ts'
 import type { FileEntry } from '../format/manifest.ts'
 import { refusal } from '../format/read-manifest.ts'
 
@@ -36,7 +37,7 @@ export class StoredFiles {
   readonly #folder: string
   readonly #temporary: string
   /** The inodes that this process has written or hashed. A power cut can leave others with any content. */
-  readonly #verified = new Set<number>()
+  readonly #verified = new Map<number, { isFlushed: boolean }>()
   readonly #buffer = Buffer.allocUnsafe(256 * 1024)
 
   constructor(storeFolder: string) {
@@ -119,7 +120,16 @@ export class StoredFiles {
       fs.utimesSync(path, mtimeOf(entry), mtimeOf(entry))
       fs.unlinkSync(stored)
       fs.linkSync(path, stored)
+      // Its inode may have the number of a removed file.
+      this.#verified.delete(fs.lstatSync(path).ino)
     }
+  }
+
+  /** Writes the stored file that `path` links through to the disk, once for all its links. */
+  async flush(path: string): Promise<void> {
+    const known = this.#verified.get(fs.lstatSync(path).ino) ?? { isFlushed: false }
+    if (!known.isFlushed) await flushInPool(path)
+    known.isFlushed = true
   }
 
   /** Removes the files that no tree links, among `keys` or else among all, which it then counts anew. */
@@ -154,7 +164,7 @@ export class StoredFiles {
 
   #trust(inode: number): void {
     if (this.#verified.size >= MAX_VERIFIED_FILES) this.#verified.clear()
-    this.#verified.add(inode)
+    this.#verified.set(inode, { isFlushed: false })
   }
 
   #hashOf(path: string): string {

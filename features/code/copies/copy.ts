@@ -1,5 +1,5 @@
 import fs from 'node:fs'
-import { dirname, join, posix } from 'node:path'
+import { dirname, join, posix, sep } from 'node:path'
 import * as v from '../../../node/input/shapes.ts'
 import { flush, replaceFile } from '../../../node/files/replace-file.ts'
 import type { EncodedManifest, FileEntry } from '../format/manifest.ts'
@@ -101,7 +101,7 @@ export class Copy {
   untouchedTime(path: string): number | undefined {
     const file = this.shipped.get(path)
     if (file === undefined && !this.keptAssets.has(path)) return undefined
-    const stat = statOf(join(this.folder, path))
+    const stat = statOf(this.folder + sep + path)
     if (stat?.isFile() !== true || stat.size !== (file ?? stat).size) return undefined
     return this.record.times.find((time) => time * 1_000 === stat.mtimeMs)
   }
@@ -124,7 +124,8 @@ export class Copy {
     this.remove()
 
     const written = new Set(left.writtenFiles())
-    left.removeFiles(listFiles(folder).filter((path) => !written.has(path)))
+    if (written.size === 0) left.remove()
+    else left.removeFiles(listFiles(folder).filter((path) => !written.has(path)))
     return left
   }
 

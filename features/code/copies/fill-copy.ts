@@ -25,7 +25,7 @@ export function fillCopy(copy: Copy, aside: string, replaced?: Copy): { times: n
   }
   for (const file of copy.shipped.values()) {
     if (isWithin(file.path, persisted)) continue
-    const path = join(aside, file.path)
+    const path = aside + sep + file.path
     const isPackage = file.tree !== copy.record.version
     const reusedTime = isPackage && replaced !== undefined ? reuse(replaced, file, path) : undefined
     if (reusedTime === undefined) {
@@ -49,7 +49,7 @@ export function refillCopy(copy: Copy): void {
 
 /** Makes a writable file that shares no inode with the store. */
 export function copyShipped(copy: Copy, file: ShippedFile, to: string): void {
-  const stored = join(treeFolder(copy.place.folder, file.tree), file.path)
+  const stored = treeFolder(copy.place.folder, file.tree) + sep + file.path
   fs.copyFileSync(stored, to, fs.constants.COPYFILE_EXCL | fs.constants.COPYFILE_FICLONE)
   fs.chmodSync(to, file.executable ? 0o755 : 0o644)
   fs.utimesSync(to, copy.time, copy.time)
@@ -94,7 +94,7 @@ function reuse(replaced: Copy, file: ShippedFile, to: string): number | undefine
   const old = replaced.shipped.get(file.path)
   if (old?.hash !== file.hash || old.executable !== file.executable || GENERATED.test(file.path)) return undefined
   const time = replaced.untouchedTime(file.path)
-  if (time !== undefined) fs.linkSync(join(replaced.folder, file.path), to)
+  if (time !== undefined) fs.linkSync(replaced.folder + sep + file.path, to)
   return time
 }
 

@@ -1,8 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import { visible } from '../../../node/actor/safe-text.ts'
-import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
-import { syncDirectory } from '../../../node/files/private-files.ts'
 import type { DiskThread } from '../cache/disk-thread.ts'
 import { copyFolder, type CopySpec } from './copy-spec.ts'
 import type { DeploymentCopies } from './deployment-copies.ts'
@@ -90,8 +88,7 @@ export class WorkingCopies {
       await this.#run(name, 'rescueAddedFiles', spec, aside)
       await this.#store.check(spec.version)
       const { record, unflushed } = await this.#run(name, 'build', spec, aside, replaced)
-      // Meanwhile the store's thread is free, and so are two threads of Node's pool.
-      await mapConcurrently(unflushed, 2, syncDirectory)
+      await this.#disk.run('flush', unflushed)
       await this.#run(name, 'commit', spec, aside, record)
     } finally {
       // If the thread has ended, the next start cleans up.
