@@ -126,8 +126,13 @@ export class Connection implements CallOpener {
     return await work(target)
   }
 
-  async laneTo(): Promise<Lane> {
+  laneNow(): Lane {
     return this.#useLane()
+  }
+
+  async laneTo(_target: Target, scope: CancelScope): Promise<Lane> {
+    await untilCancelled(scope, this.#useLane().opened)
+    return this.#lane
   }
 
   /** Opens the lane's stream at the first call, so a page that only watches costs its gateway less memory. */
@@ -141,7 +146,7 @@ export class Connection implements CallOpener {
   async #openLane(): Promise<void> {
     try {
       const stream = await newStream(this.#muxer, LANE_PROTOCOL, this.#life.signal)
-      this.#lane.open(libp2pWire(stream, this.#owner))
+      this.#lane.open(libp2pWire(stream, { ...this.#owner, link: this.#link }))
     } catch (cause) {
       this.close('the connection was lost')
       this.#lane.fail(new ActorDied(this.gateway, 'the connection was lost', { cause, mayHaveRun: false, lost: true }))

@@ -6,7 +6,7 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
 import { cancelScope, checkBody } from '../../node/scopes/timeouts.ts'
-import { endlessCalls } from '../../rpc/callee/task.ts'
+import { Task } from '../../rpc/callee/task.ts'
 import { coreLimits } from '../core/registry/limits.ts'
 import { memberDiscovery } from '../shell/discovery.ts'
 import { acquire, type Claim } from './claim.ts'
@@ -76,7 +76,7 @@ export async function singleton<T>(
 ): Promise<T> {
   checkBody('singleton', work)
   const { replicas } = readOptions('singleton', options, SINGLETON_OPTIONS)
-  for (const scope of currentScope().lineage()) endlessCalls.add(scope)
+  for (const scope of currentScope().lineage()) if (scope instanceof Task) scope.isEndless = true
   const unwatch = replicas === undefined ? undefined : watchReplicas(memberDiscovery(), name, replicas)
   try {
     for (;;) {

@@ -39,6 +39,7 @@ export class ByteLimiter {
     }
     const wire: Wire = {
       ...rest,
+      paced: () => this.#refilled,
       send: (bytes) => {
         this.#take(bytes.byteLength)
         const hasRoom = inner.send(bytes)

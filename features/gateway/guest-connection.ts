@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { Connection, Stream } from '@libp2p/interface'
-import { type Cancelled, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
+import { type Cancelled, ProtocolError } from '../../node/errors/errors.ts'
 import { BroadcastRelay } from '../../rpc/callee/broadcast-relay.ts'
 import { Callee } from '../../rpc/callee/callee.ts'
 import type { Task } from '../../rpc/callee/task.ts'
@@ -68,16 +68,14 @@ export class GuestConnection {
   /** Takes a stream of one of {@link GUEST_STREAMS}. */
   accept(stream: Stream, protocol: string): void {
     const { quota } = this.#session.account
-    if (quota.streams >= quota.maxStreams)
-      return stream.abort(new LimitExceeded('GUEST_CALLS', 'too many streams are open under this invitation or login'))
     if (stream.status !== 'open') return
-    quota.streams += 1
-    const uncount = (): void => {
-      quota.streams -= 1
+    try {
+      stream.addEventListener('close', quota.beginStream(true), { once: true })
+    } catch (error) {
+      return stream.abort(error as Error)
     }
-    stream.addEventListener('close', uncount, { once: true })
-    const owner = protocol === STREAM_PROTOCOL ? { ...this.#owner, link: this.#link } : this.#owner
-    // A lane is not paced, so that cancels stay quick. Its calls wait before they start.
+    const owner = protocol === WATCHES_PROTOCOL ? this.#owner : { ...this.#owner, link: this.#link }
+    // A lane is not paced, so that cancels stay quick. Its calls wait before they start, and its channels before they send.
     const wire = quota.bytes.meter(libp2pWire(stream, owner), protocol !== LANE_PROTOCOL)
     if (protocol === LANE_PROTOCOL) this.#ensureCallee().acceptLane(wire, quota.id)
     else if (protocol === STREAM_PROTOCOL) this.#ensureCallee().acceptStream(wire, quota.id)

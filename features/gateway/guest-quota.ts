@@ -45,10 +45,9 @@ export class GuestQuota<Connection = unknown> implements GuestLoad {
   readonly calls = new TransientMap<Task, Task>()
   readonly bytes: ByteLimiter
   readonly heap: HeapBudget
-  /** Open libp2p streams. */
-  streams = 0
   unanswered = 0
   readonly #limits: QuotaLimits
+  #streams = 0
   #running = 0
   #subscriptions = 0
   #watches = 0
@@ -70,7 +69,7 @@ export class GuestQuota<Connection = unknown> implements GuestLoad {
   }
 
   /** Each connection may have a lane, a directory and a stream of watches. */
-  get maxStreams(): number {
+  get #maxStreams(): number {
     return 2 * this.#limits.maxCalls + this.#subscriptions + 3 * this.connections.size + MAX_UNCLAIMED_STREAMS
   }
 
@@ -112,6 +111,16 @@ export class GuestQuota<Connection = unknown> implements GuestLoad {
     this.#count(call, () => {
       this.#subscriptions -= 1
     })
+  }
+
+  /** Counts a libp2p stream or a channel. One that takes no items costs little, so it may wait with its call. */
+  beginStream(takesItems: boolean): () => void {
+    if (this.#streams >= this.#maxStreams + (takesItems ? 0 : PAGE_CALLS_WAITING))
+      throw new LimitExceeded('GUEST_CALLS', 'too many streams are open under this invitation or login')
+    this.#streams += 1
+    return () => {
+      this.#streams -= 1
+    }
   }
 
   /** @throws LimitExceeded */

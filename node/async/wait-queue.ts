@@ -53,7 +53,11 @@ export class WaitQueue {
   }
 }
 
-/** Creates the queue for one stream's sends or reads. @param what describes them in the overflow error */
-export function streamWaitQueue(what: string): WaitQueue {
-  return new WaitQueue(MAX_WAITERS, () => new InvalidArgument(`more than ${MAX_WAITERS} ${what}`))
+/** Creates the queue for one stream's sends or reads. */
+export function streamWaitQueue(): WaitQueue {
+  return new WaitQueue(MAX_WAITERS, tooManyOnStream)
+}
+
+function tooManyOnStream(): Error {
+  return new InvalidArgument(`more than ${MAX_WAITERS} sends or reads wait on one stream`)
 }

@@ -35,7 +35,7 @@ import { clearLeftoverTimers } from './libp2p-internals/leftover-timers.ts'
 import type { SocketComponents } from './libp2p-internals/tcp-sockets.ts'
 import { directTransports } from './transports/direct-transports.ts'
 
-/** Open streams for each protocol, connection and direction. @limit Connections */
+/** libp2p streams for each protocol, connection and direction. A streaming argument takes one. @limit Connections */
 export const MAX_STREAMS_PER_PEER = 2_048
 /** Extra streams per connection, for other protocols (lanes, gossip, identify) and streams that are closing. */
 export const OTHER_STREAMS = 256

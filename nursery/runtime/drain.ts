@@ -13,7 +13,7 @@ import { ask } from '../../rpc/functions/define-builtin.ts'
 import { DRAIN_TREE, MEMBER_DRAINING, USE_SERVICE } from './builtins.ts'
 import type { Refused } from '../../rpc/callee/callee.ts'
 import { untilDelivered } from '../../rpc/callee/delivery.ts'
-import { endlessCalls, type Task } from '../../rpc/callee/task.ts'
+import type { Task } from '../../rpc/callee/task.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { ActorProcess } from '../process/actor-process.ts'
@@ -133,7 +133,7 @@ export class Drain {
     if (finishMsOf(asOrderly(reason, ms)) === 0 || this.hasBegun || scope.cancelled) return
     // A function that awaits `leave()` must not wait for itself.
     const own = new Set(currentScope().lineage())
-    const plainCalls = (): Task[] => this.#calls().filter((call) => !endlessCalls.has(call) && !own.has(call))
+    const plainCalls = (): Task[] => this.#calls().filter((call) => !call.isEndless && !own.has(call))
     const finishWork = async (): Promise<void> => {
       if (this.#options.drainMs !== 0 && plainCalls().length > 0) await this.#finishCalls(plainCalls, reason)
       await this.flush()
@@ -155,7 +155,7 @@ export class Drain {
     for (const refused of ['other trees', 'all'] as const) {
       this.#refuse(refused)
       // A guest's streams end with the gateway's connection, which it then replaces.
-      for (const call of this.#rpc.userCalls()) if (endlessCalls.has(call)) call.cancel(reason)
+      for (const call of this.#rpc.userCalls()) if (call.isEndless) call.cancel(reason)
       await this.#untilAnswered(plainCalls())
     }
   }

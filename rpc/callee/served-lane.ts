@@ -10,10 +10,13 @@ import { type CallFrame, decodeCallFrame, isCallFrame, MAX_FIELDS_BYTES } from '
 import { withArguments } from '../streams/argument-streams.ts'
 import { isBuiltin } from '../functions/define-builtin.ts'
 import { servedSpan } from '../tracing/call-span.ts'
-import type { ExposedFunction } from '../functions/exposed.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
 import type { PeerAuth } from '../wire/tree-auth.ts'
 import { LaneFrameReader } from '../wire/lane-frames.ts'
+import { MAX_OPEN_STREAMS, Multiplexer } from '../wire/multiplexer.ts'
+import { assembling } from '../streams/assembly-budget.ts'
+import { Channel } from '../streams/channel.ts'
+import { cancelForCut } from '../streams/stream-cut.ts'
 import type { ReadyRequest } from '../streams/large-values.ts'
 import {
   CALL,
@@ -24,9 +27,11 @@ import {
   DESCRIBE,
   EXTEND,
   FAILURE,
+  hasChannel,
   KINSHIP,
   MAX_REASON_CHARS,
   KINSHIP_BACK,
+  PART_DATA,
   parseRequest,
   REFUSAL,
   RESULT,
@@ -34,24 +39,27 @@ import {
 } from '../wire/protocol.ts'
 import { Replies } from './replies.ts'
 import type { Dispatcher } from './dispatcher.ts'
-import { performStreaming, refuseStreaming } from './streaming-task.ts'
+import { performStreaming } from './streaming-task.ts'
 import { Task } from './task.ts'
 import { TimeSlice } from './time-slice.ts'
 import type { CallServed } from '../stats/stats.ts'
 import { Fifo } from '../../node/async/fifo.ts'
 import { TransientMap } from '../../node/async/transient-map.ts'
-import type { PeerTraffic, Wire } from '../wire/wire.ts'
+import type { Wire } from '../wire/wire.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { because } from '../../node/history/causes.ts'
 import { forwardedTasks, mayIntercept } from '../functions/intercept.ts'
 import { readMeta } from '../wire/call-meta.ts'
 
-/** Calls that an actor runs for one peer at a time. More throw, but greenroom's callers wait before that. @limit Calls */
+/** Calls that an actor runs for one peer at a time, beside its streams. More throw, but greenroom's callers wait before that. @limit Calls */
 export const MAX_TASKS_PER_PEER = 8_192
+
+/** The arguments of a plain call, or a function that starts a call with a channel. */
+type Work = readonly unknown[] | (() => Promise<void>)
 
 interface WaitingTask {
   readonly task: Task
-  readonly args: readonly unknown[]
+  readonly work: Work
 }
 
 /** The serving side of one peer's lane. Each call becomes a task and gets exactly one reply. */
@@ -59,7 +67,7 @@ export class ServedLane {
   readonly #dispatcher: Dispatcher
   readonly #peer: string
   readonly #frames: FrameStream
-  readonly #traffic: PeerTraffic | undefined
+  readonly #wire: Wire
   readonly #peerAuth: PeerAuth
   readonly #reader = new LaneFrameReader()
   /** Tasks that did not finish synchronously. */
@@ -74,6 +82,7 @@ export class ServedLane {
       this.#dispatcher.screen(this.#borrowerOf(functionId) ?? functionId, this.#peer),
     )
   }
+  #channels: Multiplexer | undefined
   /** The grants that the peer has shown, not yet verified. */
   #grants: unknown
   /** The highest id of a call that has arrived. */
@@ -93,18 +102,20 @@ export class ServedLane {
   ) {
     this.#dispatcher = dispatcher
     this.#peer = peer
-    this.#traffic = wire.traffic
+    this.#wire = wire
     this.#peerAuth = peerAuth
     const frames: FrameStream = new FrameStream(wire, {
       maxHeapBytes: MAX_FIELDS_BYTES,
       onBytes: (bytes, start, end) => this.#onBytes(bytes, start, end),
       onFrame: (frame) => this.#onFrame(frame),
+      onChunkBytes: (bytes, isLast) => this.#channels!.onChunkBytes(bytes, isLast),
       onViolation: (error) => frames.sendControl([REFUSAL, 0, describeError(error).slice(0, MAX_REASON_CHARS)]),
-      onClose: () => {
+      onClose: (error) => {
         this.#unlink?.()
         onClose(this)
         const gone = because(new Cancelled(peer.slice(-8), 'the caller is gone'), peer)
         for (const task of this.#tasks.values()) task.cancel(gone)
+        this.#channels?.cut(error)
       },
     })
     this.#frames = frames
@@ -141,6 +152,7 @@ export class ServedLane {
   }
 
   close(): void {
+    this.#channels?.flush()
     this.#frames.close()
   }
 
@@ -156,6 +168,10 @@ export class ServedLane {
 
   #onBytes(bytes: Uint8Array, start: number, end: number): boolean {
     const reader = this.#reader
+    if (this.#channels !== undefined && reader.readChunk(bytes, start, end)) {
+      this.#channels.onChunk(reader.id, reader.value as number)
+      return true
+    }
     const size = end - start
     // These arguments are flat, and take no more heap than bytes.
     const fits = size <= SMALL_VALUE_BYTES || size <= this.#dispatcher.budget.free
@@ -184,18 +200,38 @@ export class ServedLane {
     const what = request.kind === 'relay' ? `a relay of ${request.functionId}` : request.functionId
     const task = this.#begin(request.id, what, request.timeoutMs, request.kind, request.trace)
     task.user = userCall?.user
+    try {
+      if (request.isNarrow !== undefined) this.#openChannel(task, request.isNarrow)
+    } catch (error) {
+      this.#channels!.write(task.id)
+      return this.#replies.fail(task, error)
+    }
     const refusal = ofArguments ?? this.#takeMeta(task, request.meta)
     // A call keeps its fields while it waits for its streams, even a refused one.
     const { free } = this.#dispatcher.budget
     if (fieldBytes > Math.max(free, SMALL_VALUE_BYTES))
       return this.#replies.fail(task, refusal ?? tooLarge(Math.max(free, 0)))
     if (heapBytes > SMALL_VALUE_BYTES) this.#accountOf(task).hold(heapBytes)
-    if (refusal !== undefined && request.kind === 'value') this.#replies.fail(task, refusal)
-    else if (borrower !== undefined)
-      void this.#performStreaming(task, request, refusal, async (ready) => await this.#performWithPortals(task, ready))
-    else if (request.kind !== 'value' || request.streams.length > 0 || request.args === null)
-      void this.#performStreaming(task, request, refusal)
-    else this.#perform(task, request.args)
+    if (refusal !== undefined && request.kind === 'value') return this.#replies.fail(task, refusal)
+    if (borrower === undefined && request.kind === 'value' && isWhole(request)) return this.#perform(task, request.args)
+    const start = (): Promise<void> => this.#performStreaming(task, request, refusal, borrower !== undefined)
+    // A libp2p stream of the call must be claimed at once, because only a few may wait for that.
+    if (task.channel === undefined || !isWhole(request)) void start()
+    else this.#perform(task, start)
+  }
+
+  /** @throws LimitExceeded */
+  #openChannel(task: Task, isNarrow: boolean): void {
+    this.#channels ??= new Multiplexer(this.#wire, this.#frames)
+    const onClose = this.#dispatcher.guests?.beginStream(task.kind === 'context')
+    try {
+      task.channel = new Channel(this.#channels.open(task.id, isNarrow), { onClose }, assembling.of(this.#peer), true)
+    } catch (error) {
+      onClose?.()
+      throw error
+    }
+    task.channel.onCut = (cause) => cancelForCut(task, this.#peer, cause)
+    task.channel.beginOnLane(task.kind, 'callee')
   }
 
   /** Ignores a guest's `meta`. Returns the error with which to refuse the call, if it is invalid. */
@@ -279,29 +315,32 @@ export class ServedLane {
   }
 
   /**
-   * Answers a valid same-tree proof with this actor's own. A member answers any first proof, to say that it waits for
-   * the caller to read the acceptance of a stream. A gateway does not wait.
+   * Answers a valid same-tree proof with this actor's own. Any first proof gets an answer, to say that the lane takes
+   * channels. A member also waits for the caller to read the acceptance of a stream. A gateway does not.
    */
   #authenticate(proof: unknown): void {
     const peerAuth = this.#peerAuth
     if (peerAuth.sameTree) return
     peerAuth.verify(proof)
     const waits = this.#dispatcher.guests === undefined
-    if (peerAuth.sameTree) this.#frames.sendSoon([KINSHIP_BACK, 0, peerAuth.proof, waits])
-    else if (waits && !this.#hasAnsweredKinship) this.#frames.sendSoon([KINSHIP_BACK, 0, null, waits])
+    if (peerAuth.sameTree) this.#frames.sendSoon([KINSHIP_BACK, 0, peerAuth.proof, waits, true])
+    else if (!this.#hasAnsweredKinship) this.#frames.sendSoon([KINSHIP_BACK, 0, null, waits, true])
     this.#hasAnsweredKinship = true
   }
 
   #begin(id: number, functionId: string, timeoutMs: number, kind: CallKind, trace: unknown): Task {
     if (this.#tasks.has(id)) throw new ProtocolError(`request id ${id} is in use`)
     if (id > this.#lastId) this.#lastId = id
-    if (this.#traffic !== undefined) this.#traffic.calls += 1
+    if (this.#wire.traffic !== undefined) this.#wire.traffic.calls += 1
     let { scope } = this.#dispatcher
     const { builtins } = this.#dispatcher
     const served = scope.cancelled ? builtins.declarationOf(functionId)?.whileStopping : undefined
     if (served === 'everyone' || (served === 'own tree' && this.#peerAuth.sameTree)) scope = CancelScope.beside(scope)
     const span = tracing === undefined && trace === undefined ? undefined : this.#spanOf(functionId, kind, trace)
     const task = new Task(scope, id, functionId, this.#peer, span)
+    task.kind = kind
+    task.isEndless = hasChannel(kind)
+    if (task.isEndless) this.#replies.streams += 1
     if (mayIntercept() && this.#dispatcher.guests !== undefined) forwardedTasks.add(task)
     if (timeoutMs > 0) task.arm(timeoutMs, this.#dispatcher.self)
     this.hasUserCalls ||= builtins.runsUserCode(functionId)
@@ -317,10 +356,10 @@ export class ServedLane {
   }
 
   /** Starts a call, or lets it wait for its turn; one above the limit is refused at once. */
-  #perform(task: Task, args: readonly unknown[]): void {
-    if (!this.#slice.spent || this.#isOverloaded()) return this.#start(task, args)
+  #perform(task: Task, work: Work): void {
+    if (!this.#slice.spent || this.#isOverloaded()) return this.#start(task, work)
     this.#tasks.set(task.id, task)
-    this.#waiting.push({ task, args })
+    this.#waiting.push({ task, work })
   }
 
   #startWaiting(): void {
@@ -328,12 +367,14 @@ export class ServedLane {
       const next = this.#waiting.shift()
       if (next === undefined) return
       this.#tasks.delete(next.task.id)
-      this.#start(next.task, next.args)
+      this.#start(next.task, next.work)
     }
   }
 
-  #start(task: Task, args: readonly unknown[]): void {
-    this.#slice.began(this.#run(task, args))
+  #start(task: Task, work: Work): void {
+    if (typeof work !== 'function') return this.#slice.began(this.#run(task, work))
+    void work()
+    this.#slice.began(true)
   }
 
   /**
@@ -365,75 +406,66 @@ export class ServedLane {
   }
 
   /** A call whose data or arguments have streams of their own. */
-  async #performStreaming(
-    task: Task,
-    request: CallRequest,
-    refusal: unknown,
-    perform = async (ready: ReadyRequest): Promise<unknown> => await this.#performReady(task, ready),
-  ): Promise<void> {
+  async #performStreaming(task: Task, request: CallRequest, refusal: unknown, borrows: boolean): Promise<void> {
+    const { arrivals } = this.#dispatcher
     try {
       this.#assertStartable(task)
       this.#tasks.set(task.id, task)
-      const run = async (): Promise<unknown> => await this.#withArguments(task, request, refusal, perform)
+      if (refusal !== undefined) throw refusal
+      this.#accountOf(task).most = this.#dispatcher.screen(request.functionId, this.#peer)
+      const perform = (ready: ReadyRequest): Promise<unknown> =>
+        borrows ? this.#performWithPortals(task, ready) : this.#performReady(task, ready)
+      const run = (): Promise<unknown> =>
+        isWhole(request) ? perform(request) : withArguments(request, arrivals, this.#peer, task, perform)
       this.#replies.succeed(task, await (task.span === undefined ? run() : task.span.run(run)))
     } catch (error) {
+      // The caller reads the outcome only after the channel has ended, so even a refused call claims it.
+      if (hasChannel(task.kind) && this.#tasks.has(task.id))
+        task.channel ??= await arrivals.expect(this.#peer, task.id, PART_DATA, task).catch(() => undefined)
       this.#replies.fail(task, error)
     }
   }
 
-  async #withArguments(
-    task: Task,
-    request: CallRequest,
-    refusal: unknown,
-    perform: (ready: ReadyRequest) => Promise<unknown>,
-  ): Promise<unknown> {
-    const dispatcher = this.#dispatcher
-    let hasArguments = false
-    try {
-      if (refusal !== undefined) throw refusal
-      this.#accountOf(task).most = dispatcher.screen(request.functionId, this.#peer)
-      return await withArguments(request, dispatcher.arrivals, this.#peer, task, (ready) => {
-        hasArguments = true
-        return perform(ready)
-      })
-    } catch (error) {
-      if (!hasArguments) await refuseStreaming(request, dispatcher.arrivals, this.#peer, task)
-      throw error
-    }
-  }
-
-  async #performReady(task: Task, request: ReadyRequest): Promise<unknown> {
+  /** It is not async, because a stream would keep each waiting function in memory. */
+  #performReady(task: Task, request: ReadyRequest): Promise<unknown> {
     const dispatcher = this.#dispatcher
     if (request.kind === 'relay') {
       task.throwIfCancelled()
       // The targets see this root as their caller.
       dispatcher.guard?.admitRelay(task, request.functionId, dispatcher.builtins)
       task.started = true
-      return await dispatcher.relays.perform(this.#peer, request, task, this.#peerAuth.seesStacks)
+      return dispatcher.relays.perform(this.#peer, request, task, this.#peerAuth.seesStacks)
     }
-    const admit = ({ functionId, kind }: CallRequest): ExposedFunction => {
-      // The caller may have been told by now that this call will not start.
-      task.throwIfCancelled()
-      dispatcher.guard?.admit(task, functionId, request.args, dispatcher.builtins)
-      const exposed = dispatcher.admit(functionId, kind, this.#peer)
-      task.started = true
-      return exposed
-    }
-    if (request.kind !== 'value') return await performStreaming(request, admit, dispatcher.arrivals, this.#peer, task)
-    const exposed = admit(request)
-    return await task.serve(async () => await exposed.call(...request.args))
+    if (hasChannel(request.kind) && task.channel === undefined) return this.#performOnArrival(task, request)
+    // The caller may have been told by now that this call will not start.
+    task.throwIfCancelled()
+    dispatcher.guard?.admit(task, request.functionId, request.args, dispatcher.builtins)
+    const exposed = dispatcher.admit(request.functionId, request.kind, this.#peer)
+    task.started = true
+    if (task.channel !== undefined) return performStreaming(exposed, request, task.channel, task)
+    return task.serve(async () => await exposed.call(...request.args))
+  }
+
+  /** A caller of the last release opens a libp2p stream for each channel. */
+  async #performOnArrival(task: Task, request: ReadyRequest): Promise<unknown> {
+    task.channel = await this.#dispatcher.arrivals.expect(this.#peer, task.id, PART_DATA, task)
+    return await this.#performReady(task, request)
+  }
+
+  get #load(): number {
+    return this.#tasks.size - Math.min(this.#replies.streams, MAX_OPEN_STREAMS)
   }
 
   #isOverloaded(): boolean {
     const { guests } = this.#dispatcher
-    return this.#tasks.size >= MAX_TASKS_PER_PEER || (guests !== undefined && guests.unanswered > guests.maxUnanswered)
+    return this.#load >= MAX_TASKS_PER_PEER || (guests !== undefined && guests.unanswered > guests.maxUnanswered)
   }
 
   #assertStartable(task: Task): void {
     task.throwIfCancelled()
     if (!this.#isOverloaded()) return
     this.#dispatcher.stats.callsRefused += 1
-    const load = this.#tasks.size
+    const load = this.#load
     if (load < MAX_TASKS_PER_PEER)
       throw new LimitExceeded('GUEST_CALLS', 'too many calls wait under this invitation or login: await some first')
     throw new LimitExceeded('MAX_TASKS_PER_PEER', `${load} calls of one caller run in ${this.#dispatcher.self.name}`)
@@ -450,6 +482,11 @@ export function refuseLane(wire: Wire, why: string): void {
     },
     onClose() {},
   })
+}
+
+/** Whether all arguments have come with the request. */
+function isWhole(request: CallRequest): request is ReadyRequest {
+  return request.streams.length === 0 && request.args !== null
 }
 
 /** Turns a thenable into a promise. A lazy one, such as a query, then begins in the current context. */

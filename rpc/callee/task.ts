@@ -9,6 +9,9 @@ import type { HeapAccount } from '../codec/heap-budget.ts'
 import type { Need } from '../access/needs.ts'
 import { postpone } from '../../node/scopes/holds.ts'
 import type { MetaEntries } from '../wire/call-meta.ts'
+import type { CallKind } from '../wire/protocol.ts'
+import { setStreamed } from '../tracing/call-span.ts'
+import type { Channel } from '../streams/channel.ts'
 
 /** An incoming call, and the cancel scope that it runs in. */
 export class Task extends CancelScope {
@@ -36,6 +39,11 @@ export class Task extends CancelScope {
   needs: readonly Need[] | undefined
   /** Counts the decoded arguments and items until the task closes. A small plain call has none. */
   heap: HeapAccount | undefined
+  kind: CallKind = 'value'
+  /** Whether an orderly end cancels it instead of waiting: a stream, a context or a call that runs a singleton. */
+  isEndless = false
+  /** The channel of a stream or a context, once it has arrived. */
+  channel: Channel | undefined
   #timer: NodeJS.Timeout | ClockTimer | undefined
 
   constructor(parent: CancelScope, id: number, functionId: string, peer: string, span?: TraceSpan) {
@@ -75,6 +83,18 @@ export class Task extends CancelScope {
     this.#timer = startTimer(ms, late)
   }
 
+  /** Ends the channel's items. Call this just before the reply, so that both share a write. */
+  endChannel(hasFailed: boolean): void {
+    const { channel } = this
+    if (channel === undefined) return
+    this.channel = undefined
+    // The task ends now, and a later cut must not cancel it.
+    channel.onCut = undefined
+    // A stream's consumer checks the outcome after END. A context's readers do not, so END must flag the failure.
+    channel.end(hasFailed && this.kind === 'context')
+    if (this.span !== undefined) setStreamed(this.span, channel)
+  }
+
   /** @param thrown the call's error, if it has failed */
   override end(thrown?: unknown): void {
     if (this.#timer !== undefined) stopTimer(this.#timer)
@@ -91,9 +111,6 @@ export function setServedKey(key: unknown): void {
   const task = currentScope()
   if (task instanceof Task && typeof key === 'string') task.key = key
 }
-
-/** The calls that an orderly end cancels instead of waiting for them: streams, contexts and those that run a singleton. */
-export const endlessCalls: WeakSet<CancelScope> = new WeakSet()
 
 /** Wraps an exposed function, so that its calls wait for `released`. Each can be cancelled meanwhile. */
 export function heldUntil(released: Promise<void>, exposed: ExposedFunction): ExposedFunction {

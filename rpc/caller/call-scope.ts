@@ -29,7 +29,7 @@ export class CallScope extends CancelScope {
   key: string | undefined
   /** Sent with the requests that are made in this very scope. */
   meta: MetaEntries | undefined
-  readonly #unlink: (() => void)[] = []
+  readonly #unlink: (() => void)[]
   #translated: { reason: Cancelled; error: unknown } | undefined
 
   readonly #doing: string
@@ -41,7 +41,7 @@ export class CallScope extends CancelScope {
     this.work = undefined
     if (graceMs !== undefined) this.ackMs = graceMs
     this.#doing = doing
-    this.#unlink.push(portal.onCancel((reason) => this.cancel(reason)))
+    this.#unlink = [portal.onCancel((reason) => this.cancel(reason))]
     if (signals.length > 0) this.#unlink.push(onAbort(signals, (reason) => this.#end('its signal was aborted', reason)))
     if (timeoutMs !== undefined) this.#armTimeout(timeoutMs)
   }

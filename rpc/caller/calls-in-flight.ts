@@ -17,7 +17,6 @@ const FEW_OPEN_CALLS = 64
 /** The requests that one lane has sent and that have no outcome yet, by id. */
 export class CallsInFlight {
   readonly #requests = new TransientMap<number, PendingCall>()
-  /** Control requests do not count against the limit. */
   #calls = 0
   /** The number of open calls by function, while they fill most of the window. */
   #open: Map<string, number> | undefined
@@ -34,7 +33,7 @@ export class CallsInFlight {
 
   /** Widens the window if most of these earlier calls are still open, and narrows it otherwise. */
   noteStillOpen(earlier: readonly PendingCall[]): void {
-    const open = earlier.filter(({ id }) => this.#requests.has(id))
+    const open = earlier.filter((call) => isCounted(call) && this.#requests.has(call.id))
     const counts = new Map<string, number>()
     for (const { functionId } of open) counts.set(functionId, (counts.get(functionId) ?? 0) + 1)
     this.#open = open.length > MAX_CALLS_IN_FLIGHT / 2 ? counts : undefined
@@ -46,7 +45,7 @@ export class CallsInFlight {
 
   add(call: PendingCall): void {
     this.#requests.set(call.id, call)
-    if (call.kind !== undefined) this.#calls += 1
+    if (isCounted(call)) this.#calls += 1
   }
 
   get(id: number): PendingCall | undefined {
@@ -58,7 +57,7 @@ export class CallsInFlight {
     const call = this.#requests.get(id)
     if (call === undefined) return undefined
     this.#requests.delete(id)
-    if (call.kind !== undefined) this.#calls -= 1
+    if (isCounted(call)) this.#calls -= 1
     return call
   }
 
@@ -72,4 +71,9 @@ export class CallsInFlight {
     this.#calls = 0
     return calls
   }
+}
+
+/** Control requests have no limit, and the calls with a channel on the lane have their own. */
+function isCounted({ kind, sharesLane }: PendingCall): boolean {
+  return kind !== undefined && !sharesLane
 }

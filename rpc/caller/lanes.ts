@@ -73,7 +73,7 @@ export class Lanes {
   /** Whether a lane to an actor is opening, or has calls. */
   isInUse(id: string): boolean {
     const lane = this.#lanes.get(id)
-    if (lane !== undefined && (!lane.live || lane.pendingCalls().length > 0)) return true
+    if (lane !== undefined && (!lane.live || lane.isInUse)) return true
     return this.#former.values().some((former) => former.peer.id === id)
   }
 

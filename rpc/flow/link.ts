@@ -147,9 +147,14 @@ export class FlowLink {
     return this.#pings.some((ping) => ping.user === user)
   }
 
+  /** Takes a stream that has sent its END out of the queue. A probe behind that END would get no PONG. */
+  withdraw(user: LinkUser): void {
+    this.#waiting.delete(user)
+  }
+
   /** Forgets a closed stream, whose PINGs will not be answered. */
   leave(user: LinkUser): void {
-    this.#waiting.delete(user)
+    this.withdraw(user)
     this.#pings = this.#pings.filter((ping) => ping.user !== user)
     this.#serve()
   }

@@ -9,6 +9,9 @@ import { IDLE_WINDOW_MS, type Lease } from './window-budget.ts'
  */
 export const WINDOW_ITEMS = 1_024
 export const WINDOW_BYTES = 128 * 1024
+/** The same for a stream beside many others. With full windows, their stuck readers would hold gigabytes. @limit Internal, with NARROW_WINDOW_BYTES */
+const NARROW_WINDOW_ITEMS = 32
+const NARROW_WINDOW_BYTES = 4 * 1024
 /** The largest window of a stream. @limit Internal, with MAX_WINDOW_BYTES */
 export const MAX_WINDOW_ITEMS = 192 * 1_024
 export const MAX_WINDOW_BYTES = 24 * 1024 * 1024
@@ -20,6 +23,14 @@ const ITEM_BYTES = WINDOW_BYTES / WINDOW_ITEMS
 /** The window for a large value whose size is not known yet. */
 const LARGE_VALUE_BYTES = 8 * 1024 * 1024
 
+export interface WindowSize {
+  readonly items: number
+  readonly bytes: number
+}
+
+export const WIDE_WINDOW: WindowSize = { items: WINDOW_ITEMS, bytes: WINDOW_BYTES }
+export const NARROW_WINDOW: WindowSize = { items: NARROW_WINDOW_ITEMS, bytes: NARROW_WINDOW_BYTES }
+
 /**
  * Decides how much credit a stream's receiver grants.
  *
@@ -30,9 +41,10 @@ export class ReceiveWindow {
   readonly #link: FlowLink | undefined
   readonly #grant: (items: number, bytes: number) => void
   readonly #reclaim: () => void
-  readonly #lease: Lease = { bytes: 0, reclaim: () => this.#reclaimIfIdle() }
-  #items = WINDOW_ITEMS
-  #bytes = WINDOW_BYTES
+  #lease: Lease | undefined
+  readonly #initial: WindowSize
+  #items: number
+  #bytes: number
   /** Consumed, but not yet returned as credit. */
   #takenItems = 0
   #takenBytes = 0
@@ -45,7 +57,15 @@ export class ReceiveWindow {
   #closed = false
 
   /** @param reclaim asks the sender to return unused credit */
-  constructor(link: FlowLink | undefined, grant: (items: number, bytes: number) => void, reclaim: () => void) {
+  constructor(
+    link: FlowLink | undefined,
+    grant: (items: number, bytes: number) => void,
+    reclaim: () => void,
+    initial: WindowSize = WIDE_WINDOW,
+  ) {
+    this.#initial = initial
+    this.#items = initial.items
+    this.#bytes = initial.bytes
     this.#link = link
     this.#grant = grant
     this.#reclaim = reclaim
@@ -79,7 +99,11 @@ export class ReceiveWindow {
 
   /** Shrinks the window by credit that the sender gave up. @throws ProtocolError if it never had that much to spare */
   onReturn(items: number, bytes: number): void {
-    if (this.#items - items < WINDOW_ITEMS || this.#bytes - bytes < WINDOW_BYTES || !this.covers(items, bytes))
+    if (
+      this.#items - items < this.#initial.items ||
+      this.#bytes - bytes < this.#initial.bytes ||
+      !this.covers(items, bytes)
+    )
       throw new ProtocolError('more credits were returned than the window has grown by')
     // What was consumed before the stream went idle must not grow the window again.
     this.#items -= items + this.#takenItems
@@ -94,11 +118,13 @@ export class ReceiveWindow {
   /** Stops granting, and returns the budget except for what is still queued. */
   close(queuedItems: number, queuedBytes: number): void {
     const lease = this.#lease
+    const wasClosed = this.#closed
+    this.#closed = true
+    if (lease === undefined) return
     // The budget holds the lease, which must not keep this window from being collected.
     lease.reclaim = undefined
-    this.#link?.budget.resize(lease, Math.min(lease.bytes, growthOf(queuedItems, queuedBytes)))
-    if (!this.#closed && lease.bytes > 0) this.#link?.budget.endWith(this, lease)
-    this.#closed = true
+    this.#link?.budget.resize(lease, Math.min(lease.bytes, this.#growthOf(queuedItems, queuedBytes)))
+    if (!wasClosed && lease.bytes > 0) this.#link?.budget.endWith(this, lease)
   }
 
   #reclaimIfIdle(): void {
@@ -114,15 +140,17 @@ export class ReceiveWindow {
     const heldBytes = this.#bytes - this.#takenBytes
     const link = this.#link
     if (link?.negotiated === true) {
+      this.#lease ??= { bytes: 0, reclaim: () => this.#reclaimIfIdle() }
       this.#measure(link.peerTargetMs)
       const largest = link.isLocal ? MAX_LOCAL_WINDOW_BYTES : MAX_WINDOW_BYTES
-      const most = Math.min(largest, WINDOW_BYTES + link.budget.allowance(this.#lease))
-      const items = link.isLocal ? WINDOW_ITEMS : Math.min(2 * this.#recentItems, most / ITEM_BYTES)
+      const initial = this.#initial
+      const most = Math.min(largest, initial.bytes + link.budget.allowance(this.#lease))
+      const items = Math.min(2 * this.#recentItems, most / ITEM_BYTES, link.isLocal ? WINDOW_ITEMS : Infinity)
       const bytes = Math.min(Math.max(2 * this.#recentBytes, expected), most)
       // Only the sender can give up credit that was granted.
-      this.#items = Math.floor(Math.max(heldItems, items, WINDOW_ITEMS))
-      this.#bytes = Math.floor(Math.max(heldBytes, bytes, Math.min(MAX_WINDOW_BYTES, WINDOW_BYTES + reserved)))
-      link.budget.resize(this.#lease, growthOf(this.#items, this.#bytes - reserved))
+      this.#items = Math.floor(Math.max(heldItems, items, initial.items))
+      this.#bytes = Math.floor(Math.max(heldBytes, bytes, Math.min(MAX_WINDOW_BYTES, initial.bytes + reserved)))
+      link.budget.resize(this.#lease, this.#growthOf(this.#items, this.#bytes - reserved))
       if (most < largest && Math.max(items * ITEM_BYTES, bytes) >= most) link.budget.reclaim()
     }
     this.#takenItems = 0
@@ -141,8 +169,8 @@ export class ReceiveWindow {
     this.#recentItems = kept * this.#recentItems + weight * this.#takenItems
     this.#recentBytes = kept * this.#recentBytes + weight * this.#takenBytes
   }
-}
 
-function growthOf(items: number, bytes: number): number {
-  return Math.max(0, Math.max(items * ITEM_BYTES, bytes) - WINDOW_BYTES)
+  #growthOf(items: number, bytes: number): number {
+    return Math.max(0, Math.max(items * ITEM_BYTES, bytes) - this.#initial.bytes)
+  }
 }

@@ -21,26 +21,29 @@ export class SendGate implements LinkUser {
   readonly #link: FlowLink | undefined
   readonly #traffic: Readonly<PeerTraffic>
   readonly #onOpen: () => void
+  /** The credit of a fixed window that stays unused beside calls. */
+  readonly #unusedBytes: number
   #callsSeen: number
   #bytesSinceCall = CALM_BYTES
   #turnBytes = TURN_BYTES
 
   constructor(
     frames: FrameStream,
-    { link, traffic = { calls: 0, bytesSent: 0, bytesReceived: 0 } }: Wire,
+    { link, isNarrow, traffic = { calls: 0, bytesSent: 0, bytesReceived: 0 } }: Wire,
     onOpen: () => void,
   ) {
     this.#frames = frames
     this.#link = link
     this.#traffic = traffic
     this.#onOpen = onOpen
+    this.#unusedBytes = isNarrow === true ? 0 : WINDOW_BYTES - SHARED_WINDOW_BYTES
     this.#callsSeen = traffic.calls
   }
 
   /** Whether a stream with this much credit may send. If the link is what holds it back, `onOpen` will be called. */
   isOpen(creditBytes: number): boolean {
     const link = this.#link
-    if (link?.negotiated !== true) return creditBytes > (this.besideCalls() ? WINDOW_BYTES - SHARED_WINDOW_BYTES : 0)
+    if (link?.negotiated !== true) return creditBytes > (this.besideCalls() ? this.#unusedBytes : 0)
     if (creditBytes <= 0 || this.#frames.closed) return false
     if (this.#turnBytes <= 0 && link.admit(this)) this.#turnBytes = TURN_BYTES
     return this.#turnBytes > 0

@@ -41,7 +41,6 @@ export async function withArguments(
   scope: CallScope,
   perform: (request: ReadyRequest) => Promise<unknown>,
 ): Promise<unknown> {
-  if (request.streams.length === 0) return await perform(await receiveArguments(request, arrivals, peer, scope))
   const streams = request.streams.map(([index, shape]) => {
     const stream = new ArgumentStream(request.id, index, arrivals, peer, scope)
     return { index, shape, stream }

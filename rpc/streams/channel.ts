@@ -3,15 +3,17 @@ import { AssemblyBudget, type Reserve } from './assembly-budget.ts'
 import type { EncodedFailure } from '../codec/error-codec.ts'
 import type { HeapAccount } from '../codec/heap-budget.ts'
 import { MAX_FIELDS_BYTES } from '../wire/call-frame.ts'
-import { MAX_WINDOW_BYTES, ReceiveWindow } from '../flow/receive-window.ts'
+import { MAX_WINDOW_BYTES, NARROW_WINDOW, ReceiveWindow, WIDE_WINDOW } from '../flow/receive-window.ts'
 import type { FlowLink } from '../flow/link.ts'
 import { SendGate } from '../flow/send-gate.ts'
 import { checkReadable } from '../wire/check-readable.ts'
-import { FrameStream } from '../wire/frame-stream.ts'
+import type { BytesFrame } from '../wire/bytes-frame.ts'
+import { type FrameHandler, FrameStream } from '../wire/frame-stream.ts'
 import { ItemReceiver } from './item-receiver.ts'
 import { ItemSender } from './item-sender.ts'
 import {
   BROKEN,
+  type CallKind,
   CREDIT,
   END,
   HELLO,
@@ -27,7 +29,6 @@ import {
   RECLAIM,
   RETURN,
   STARTED,
-  type StreamFrame,
 } from '../wire/protocol.ts'
 import type { CountedStream, Stats, StreamOf } from '../stats/stats.ts'
 import { StreamCut } from './stream-cut.ts'
@@ -42,22 +43,23 @@ export interface ChannelEvents {
   /** The peer will send no more items. */
   onEnd?(): void
   /** The stream has closed. `error` is undefined if both sides ended normally. */
-  onClose?(error: Error | undefined): void
+  readonly onClose?: ((error: Error | undefined) => void) | undefined
 }
 
 /**
- * Sends items in both directions over a call's own stream, with credit-based flow control.
+ * Sends items in both directions over a call's wire, with credit-based flow control.
  *
  * The sender spends item and byte credits, and the receiver grants more as items are consumed. The window bounds the
  * receiver's queue. The stream is never paused, so a slow consumer does not block the connection's other streams.
  *
  * Reads and sends never throw the transport's errors. Those become the cause of a {@link StreamCut}.
  */
-export class Channel implements CountedStream {
+export class Channel implements CountedStream, FrameHandler {
   /** Called if the peer or the transport ends the stream early. Reads and sends throw the error that it returns. */
   onCut: ((cut: StreamCut) => Error) | undefined
   /** The stream's call, for inspection. */
   of: StreamOf | undefined
+  readonly maxHeapBytes: number | undefined
   readonly #frames: FrameStream
   readonly #events: ChannelEvents
   readonly #stats: Stats | undefined
@@ -76,33 +78,26 @@ export class Channel implements CountedStream {
   #left = false
   #helloReceived = false
 
-  /** @param reserve the memory budget for the peer's large items */
-  constructor(wire: Wire, events: ChannelEvents = {}, reserve: Reserve = new AssemblyBudget().of('')) {
+  /**
+   * @param reserve the memory budget for the peer's large items
+   * @param isCallee whether this side has accepted the channel
+   */
+  constructor(
+    wire: Wire,
+    events: ChannelEvents = {},
+    reserve: Reserve = new AssemblyBudget().of(''),
+    isCallee: boolean = events.onHello !== undefined,
+  ) {
+    const initial = wire.isNarrow === true ? NARROW_WINDOW : WIDE_WINDOW
     this.#events = events
     this.#stats = wire.stats
     this.#stats?.streamOpened(this)
-    this.#frames = new FrameStream(
-      wire,
-      {
-        // Only the side that opens a stream gets a value outside of items, in STARTED.
-        maxHeapBytes: events.onHello === undefined ? undefined : MAX_FIELDS_BYTES,
-        onBytes: (bytes, start, end) => this.#onBytes(bytes, start, end),
-        onFrame: (frame, bytes) => this.#onFrame(parseStreamFrame(frame), bytes),
-        onBytesFrame: ({ type, bytes }, size) => {
-          if (type === ITEM) this.#receiver.onItem(bytes, size)
-          else this.#receiver.onPiece(bytes, undefined, size)
-        },
-        onViolation: (error) => {
-          this.#failure ??= error
-        },
-        onClose: (error) => this.#onClose(error),
-      },
-      'turn',
-      MAX_WINDOW_BYTES,
-    )
+    // Only the side that opens a stream gets a value outside of items, in STARTED.
+    this.maxHeapBytes = isCallee ? MAX_FIELDS_BYTES : undefined
+    this.#frames = new FrameStream(wire, this, 'turn', MAX_WINDOW_BYTES)
     this.#link = wire.link
     this.#gate = new SendGate(this.#frames, wire, () => this.#sender.resume())
-    this.#sender = new ItemSender(this.#frames, this.#gate, () => this.#assertOpen())
+    this.#sender = new ItemSender(this.#frames, this.#gate, this, initial)
     this.#window = new ReceiveWindow(
       wire.link,
       (items, bytes) => {
@@ -111,8 +106,9 @@ export class Channel implements CountedStream {
         this.#sendNow([CREDIT, items, bytes])
       },
       () => this.#sendNow([RECLAIM]),
+      initial,
     )
-    this.#receiver = new ItemReceiver(this.#window, reserve, (error) => this.#frames.refuse(error))
+    this.#receiver = new ItemReceiver(this.#window, reserve, this.#frames)
   }
 
   /** Counts the items that are read towards a served call. */
@@ -152,6 +148,15 @@ export class Channel implements CountedStream {
   hello(id: number, part = PART_DATA): void {
     this.#frames.send([HELLO, id, part, this.#link !== undefined])
     if (part === PART_RESULT) this.#window.expectLargeValue()
+  }
+
+  /** Begins a channel on a lane. Its CALL stands for HELLO, and for the END of a caller that only reads. */
+  beginOnLane(kind: CallKind, role: StreamOf['role']): void {
+    if (role === 'callee') this.#link?.accept(this.#gate)
+    if (kind !== 'stream') return
+    if (role === 'callee') return this.#receiver.onEnd(0, false)
+    this.#sendEnded = true
+    this.#endSent = true
   }
 
   started(value: unknown): void {
@@ -224,7 +229,9 @@ export class Channel implements CountedStream {
     this.#sendEnded = true
     this.#sender.finish(() => {
       this.#endSent = true
+      this.#link?.withdraw(this.#gate)
       this.#frames.sendControl(frame())
+      this.#frames.flush()
       this.#closeWhenDone()
     })
   }
@@ -235,13 +242,14 @@ export class Channel implements CountedStream {
     this.#frames.flush()
   }
 
-  #assertOpen(): void {
+  /** @throws the error that has closed the channel */
+  assertOpen(): void {
     if (this.#failure !== undefined) throw this.#failure
     if (this.#closed) throw new ProtocolError('the other side has left the stream')
   }
 
   /** Queues the frames that carry values, without decoding them. */
-  #onBytes(bytes: Uint8Array, start: number, end: number): boolean {
+  onBytes(bytes: Uint8Array, start: number, end: number): boolean {
     if (end - start < 3 || bytes[start]! >> 4 !== 0x9) return false
     const type = bytes[start + 1]
     const count = type === ITEM ? 1 : type === ITEMS ? shortListLength(bytes, start + 2, end) : 0
@@ -253,7 +261,17 @@ export class Channel implements CountedStream {
     return true
   }
 
-  #onFrame(frame: StreamFrame, bytes: number): void {
+  onBytesFrame({ type, bytes }: BytesFrame, size: number): void {
+    if (type === ITEM) this.#receiver.onItem(bytes, size)
+    else this.#receiver.onPiece(bytes, undefined, size)
+  }
+
+  onViolation(error: Error): void {
+    this.#failure ??= error
+  }
+
+  onFrame(decoded: unknown, bytes: number): void {
+    const frame = parseStreamFrame(decoded)
     switch (frame.type) {
       case ITEM:
       case ITEMS:
@@ -280,6 +298,7 @@ export class Channel implements CountedStream {
         return
       case PONG:
         if (this.#link?.onPong(this.#gate) !== true) throw new ProtocolError('received a PONG without a PING')
+        this.#closeWhenDone()
         return
       case END:
         this.#receiver.onEnd(frame.count, frame.failed)
@@ -305,11 +324,10 @@ export class Channel implements CountedStream {
   #closeWhenDone(): void {
     if (!this.#endSent || !this.#receiver.ended) return
     // The last bytes count as in flight until their PONG, which comes before the peer closes its side.
-    if (this.#link?.awaitsPong(this.#gate) === true) this.#frames.closeWriting()
-    else this.#frames.close()
+    if (this.#link?.awaitsPong(this.#gate) !== true) this.#frames.close(true)
   }
 
-  #onClose(cause: Error | undefined): void {
+  onClose(cause: Error | undefined): void {
     this.#closed = true
     this.#stats?.streamClosed(this)
     if (!this.#left && !(this.#endSent && this.#receiver.ended)) this.#failure ??= this.#cut(cause)

@@ -11,6 +11,10 @@ interface Chunk {
   written: number
 }
 
+/** The smallest chunks that queues have read to their end, for the next item of any queue. An idle queue holds none. */
+const spare: Chunk[] = []
+const MAX_SPARE_CHUNKS = 64
+
 /** A queue of frames that are not decoded yet. They share buffers, so that they take almost none of the heap. */
 export class EncodedFrames {
   readonly #later = new Fifo<Chunk>()
@@ -27,7 +31,7 @@ export class EncodedFrames {
     chunk.written += size
   }
 
-  /** Removes the oldest frame, which has `size` bytes. The next {@link push} may overwrite it. */
+  /** Removes the oldest frame, which has `size` bytes. The next {@link push} to any queue may overwrite it. */
   shift(size: number): Buffer {
     let chunk = this.#first!
     while (chunk.read === chunk.written) {
@@ -39,6 +43,9 @@ export class EncodedFrames {
     if (chunk === this.#last && chunk.read === chunk.written) {
       chunk.read = 0
       chunk.written = 0
+      if (chunk.bytes.length > MIN_CHUNK_BYTES) return frame
+      if (spare.length < MAX_SPARE_CHUNKS) spare.push(chunk)
+      this.clear()
     }
     return frame
   }
@@ -53,7 +60,9 @@ export class EncodedFrames {
     const last = this.#last
     if (last !== undefined && last.written + size <= last.bytes.length) return last
     const usual = Math.min(4 * (last?.bytes.length ?? 0) + MIN_CHUNK_BYTES, MAX_CHUNK_BYTES)
-    const chunk = { bytes: Buffer.allocUnsafeSlow(Math.max(size, usual)), read: 0, written: 0 }
+    const length = Math.max(size, usual)
+    const reused = length === MIN_CHUNK_BYTES ? spare.pop() : undefined
+    const chunk = reused ?? { bytes: Buffer.allocUnsafeSlow(length), read: 0, written: 0 }
     if (last === undefined) this.#first = chunk
     else this.#later.push(chunk)
     this.#last = chunk

@@ -15,6 +15,7 @@ import {
   parseStreamFrame,
   PIECE_BYTES,
 } from '../wire/protocol.ts'
+import type { FrameStream } from '../wire/frame-stream.ts'
 import { streamWaitQueue } from '../../node/async/wait-queue.ts'
 
 /** In the queue, this stands for an item whose frame is not decoded yet. */
@@ -44,10 +45,10 @@ export class ItemReceiver {
   /** Counts the latest item while the call that has read it may still hold it. */
   account: HeapAccount | undefined
   readonly #reserve: Reserve
-  readonly #onUnreadable: (error: Error) => void
+  readonly #frames: FrameStream
   readonly #encoded = new EncodedFrames()
   readonly #window: ReceiveWindow
-  readonly #readers = streamWaitQueue('reads wait on one stream')
+  readonly #readers = streamWaitQueue()
   #values: unknown[] = []
   /** Byte credits returned for each item. Those of a batch move from its first item to its last when it is decoded. */
   #costs: number[] = []
@@ -66,10 +67,10 @@ export class ItemReceiver {
 
   /**
    * @param reserve memory for large items
-   * @param onUnreadable called if a frame turns out to be malformed or too large. Readers throw that error.
+   * @param frames is aborted if a frame turns out to be malformed or too large. Readers throw that error.
    */
-  constructor(window: ReceiveWindow, reserve: Reserve, onUnreadable: (error: Error) => void) {
-    this.#onUnreadable = onUnreadable
+  constructor(window: ReceiveWindow, reserve: Reserve, frames: FrameStream) {
+    this.#frames = frames
     this.#window = window
     this.#reserve = reserve
   }
@@ -269,7 +270,7 @@ export class ItemReceiver {
     this.#endedBecause = error
     this.drop()
     this.#readers.wakeAll()
-    this.#onUnreadable(error)
+    this.#frames.refuse(error)
   }
 
   /** A reader that asks for the next item is done with the last one. */

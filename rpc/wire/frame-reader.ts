@@ -8,7 +8,7 @@ import { HEADER_BYTES } from './frame-writer.ts'
 
 /** One frame, without its header. @limit Connections */
 export const MAX_FRAME_BYTES = 1024 * 1024
-/** A chunk below this size is merged with the previous one. */
+/** A read below this size is merged with the previous one. */
 const SMALL_BYTES = 1024
 
 /** Receives frames. `bytes` is the frame's size on the wire, and `heapBytes` its estimated size when decoded. */
@@ -25,19 +25,24 @@ export interface FrameReceiver {
   onTooLarge?(id: number, error: LimitExceeded): void
   /** Receives a raw-bytes frame in its own buffer. Without this method such frames go to `onFrame`. */
   onBytesFrame?(frame: BytesFrame, bytes: number): void
+  /** Receives the bytes of {@link FrameReader.expectChunk} as they arrive. Returns true if it has kept them. */
+  onChunkBytes?(bytes: Uint8Array, isLast: boolean): boolean
 }
 
 /** Splits a byte stream into frames. Each frame has a four-byte big-endian length prefix. */
 export class FrameReader {
   readonly #receiver: FrameReceiver
   #stopped = false
-  #chunks: Uint8Array[] = []
-  #chunkBytes = 0
+  #parts: Uint8Array[] = []
+  #partBytes = 0
   #needed = HEADER_BYTES
   /** The raw-bytes frame that is being received. */
   #filling: BytesFrame | undefined
   #filled = 0
   #whole = 0
+  /** Bytes that follow the last frame, and are no frames of this stream. */
+  #chunkLeft = 0
+  #isChunkKept = false
 
   constructor(receiver: FrameReceiver) {
     this.#receiver = receiver
@@ -45,7 +50,7 @@ export class FrameReader {
 
   /** Sequence number of the partly received frame, or 0 if there is none. */
   get unfinished(): number {
-    return this.#chunkBytes > 0 || this.#filling !== undefined ? this.#whole + 1 : 0
+    return this.#partBytes > 0 || this.#filling !== undefined || this.#chunkLeft > 0 ? this.#whole + 1 : 0
   }
 
   /** The size of the partly received frame, if its header has arrived and it is no raw-bytes frame. Otherwise 0. */
@@ -53,33 +58,39 @@ export class FrameReader {
     return this.#needed - HEADER_BYTES
   }
 
+  /** Passes the bytes after the current frame to `onChunkBytes`. */
+  expectChunk(bytes: number): void {
+    this.#chunkLeft = bytes
+  }
+
   /** Stops delivering frames and drops buffered bytes. */
   stop(): void {
     this.#stopped = true
-    this.#chunks = []
-    this.#chunkBytes = 0
+    this.#parts = []
+    this.#partBytes = 0
     this.#filling = undefined
   }
 
   /**
-   * Parses a chunk. Returns true if the reader may keep a reference to it.
+   * Parses a read. Returns true if the reader may keep a reference to it.
    *
    * @throws ProtocolError if the bytes are not valid frames. The receiver's errors propagate too.
    */
   push(bytes: Uint8Array): boolean {
     let data = bytes
-    if (this.#chunkBytes > 0) {
+    this.#isChunkKept = false
+    if (this.#partBytes > 0) {
       this.#keep(bytes)
-      this.#chunkBytes += bytes.byteLength
-      if (this.#chunkBytes < this.#needed) return true
-      data = concat(this.#chunks, this.#chunkBytes)
-      this.#chunks = []
+      this.#partBytes += bytes.byteLength
+      if (this.#partBytes < this.#needed) return true
+      data = concat(this.#parts, this.#partBytes)
+      this.#parts = []
     }
     const at = this.#parse(data, this.#filling === undefined ? 0 : this.#fill(data, 0))
-    this.#chunkBytes = this.#stopped || this.#filling !== undefined ? 0 : data.byteLength - at
-    if (this.#chunkBytes > 0) this.#chunks.push(at === 0 ? data : data.subarray(at))
-    else if (data !== bytes) release(data)
-    return this.#chunkBytes > 0
+    this.#partBytes = this.#stopped || this.#filling !== undefined ? 0 : data.byteLength - at
+    if (this.#partBytes > 0) this.#parts.push(at === 0 ? data : data.subarray(at))
+    else if (data !== bytes && !this.#isChunkKept) release(data)
+    return this.#partBytes > 0 || this.#isChunkKept
   }
 
   /** Delivers every complete frame. Returns the offset of the first unread byte. */
@@ -89,6 +100,10 @@ export class FrameReader {
     while (!this.#stopped && this.#filling === undefined) {
       const left = data.byteLength - at
       this.#needed = HEADER_BYTES
+      if (this.#chunkLeft > 0 && left > 0) {
+        at = this.#passChunk(data, at)
+        continue
+      }
       if (left < HEADER_BYTES) break
       const size = ((data[at]! << 24) | (data[at + 1]! << 16) | (data[at + 2]! << 8) | data[at + 3]!) >>> 0
       if (size > MAX_FRAME_BYTES)
@@ -109,6 +124,14 @@ export class FrameReader {
       if (receiver.onBytes?.(data, start, at) !== true) this.#deliver(data.subarray(start, at))
     }
     return at
+  }
+
+  /** Returns the offset of the first unread byte. */
+  #passChunk(data: Uint8Array, from: number): number {
+    const to = Math.min(data.byteLength, from + this.#chunkLeft)
+    this.#chunkLeft -= to - from
+    if (this.#receiver.onChunkBytes!(data.subarray(from, to), this.#chunkLeft === 0)) this.#isChunkKept = true
+    return to
   }
 
   #deliver(bytes: Uint8Array): void {
@@ -142,15 +165,15 @@ export class FrameReader {
     return to
   }
 
-  /** Merges small chunks, so that a peer that sends byte by byte does not pin a network buffer per byte. */
+  /** Merges small reads, so that a peer that sends byte by byte does not pin a network buffer per byte. */
   #keep(bytes: Uint8Array): void {
-    const chunks = this.#chunks
-    chunks.push(bytes)
+    const parts = this.#parts
+    parts.push(bytes)
     for (;;) {
-      const last = chunks.at(-1)!
-      const before = chunks.at(-2)
+      const last = parts.at(-1)!
+      const before = parts.at(-2)
       if (before === undefined || last.byteLength >= SMALL_BYTES || before.byteLength > last.byteLength) return
-      chunks.splice(-2, 2, concat([before, last], before.byteLength + last.byteLength))
+      parts.splice(-2, 2, concat([before, last], before.byteLength + last.byteLength))
     }
   }
 }

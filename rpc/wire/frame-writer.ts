@@ -21,6 +21,8 @@ const SPARE_BYTES = 1024
 /** The largest slab that is kept for reuse. */
 const MAX_RECYCLED_BYTES = 2 * 1024 * 1024
 
+const NO_SLAB = Buffer.alloc(0)
+
 /** The slab of an earlier large batch, for the next one of any writer. */
 let recycled: Buffer | undefined
 
@@ -32,14 +34,20 @@ let recycled: Buffer | undefined
  */
 export class FrameWriter {
   readonly #limit: number
-  #slab: Buffer = Buffer.alloc(0)
+  readonly #keepsSlab: boolean
+  #slab: Buffer = NO_SLAB
+  #lastBatch = 0
   #start = 0
   #end = 0
   /** Offset of the frame being written. */
   #frame = 0
 
-  /** @param limit bytes of one frame, header excluded */
-  constructor(limit: number) {
+  /**
+   * @param limit bytes of one frame, header excluded
+   * @param keepsSlab false for channels, of which there are too many to keep a slab for each
+   */
+  constructor(limit: number, keepsSlab = true) {
+    this.#keepsSlab = keepsSlab
     this.#limit = limit
   }
 
@@ -99,7 +107,8 @@ export class FrameWriter {
   /** Removes and returns the bytes written since the last call. */
   take(): Uint8Array {
     const bytes = this.waiting
-    if (this.#slab.length > MAX_SLAB_BYTES) this.#slab = Buffer.alloc(0)
+    this.#lastBatch = bytes.byteLength
+    if (this.#slab.length > MAX_SLAB_BYTES || !this.#keepsSlab) this.#slab = NO_SLAB
     if (this.#slab.length === 0) this.#end = 0
     this.#start = this.#end
     this.#frame = this.#end
@@ -113,7 +122,7 @@ export class FrameWriter {
   }
 
   clear(): void {
-    this.#slab = Buffer.alloc(0)
+    this.#slab = NO_SLAB
     this.#start = 0
     this.#frame = 0
     this.#end = 0
@@ -186,8 +195,8 @@ export class FrameWriter {
   /** Allocates a new slab and moves the unsent bytes to its start. */
   #grow(bytes: number): void {
     const waiting = this.#end - this.#start
-    const wanted = Math.max(MIN_SLAB_BYTES, Math.min(MAX_SLAB_BYTES, 8 * (waiting + bytes)))
-    const slab = newSlab(Math.max(wanted, 2 * waiting + bytes + SPARE_BYTES))
+    const wanted = this.#keepsSlab ? Math.max(MIN_SLAB_BYTES, 8 * (waiting + bytes)) : this.#lastBatch + bytes
+    const slab = newSlab(Math.max(Math.min(MAX_SLAB_BYTES, wanted), 2 * waiting + bytes + SPARE_BYTES))
     slab.set(this.#slab.subarray(this.#start, this.#end))
     this.#frame -= this.#start
     this.#end = waiting
@@ -198,7 +207,8 @@ export class FrameWriter {
 
 function newSlab(bytes: number): Buffer {
   const slab = recycled
-  // A slice of Node's buffer pool would keep the pool's whole 64 KiB alive for as long as the stream is idle.
+  // A slice of Node's buffer pool keeps the pool's whole 64 KiB alive, so a slab that is kept is never this small.
+  if (bytes < MIN_SLAB_BYTES) return Buffer.allocUnsafe(bytes)
   if (bytes <= MAX_SLAB_BYTES || slab === undefined || slab.length < bytes) return Buffer.allocUnsafeSlow(bytes)
   recycled = undefined
   return slab

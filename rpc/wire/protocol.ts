@@ -14,6 +14,8 @@ export const CANCEL_ACTOR = 3
 export const DESCRIBE = 4
 export const STATS = 5
 export const KINSHIP = 6
+/** Goes both ways. */
+export const CHUNK = 7
 export const RESULT = 16
 export const FAILURE = 17
 export const LARGE_OUTCOME = 18
@@ -24,7 +26,7 @@ export const STOPPING = 'stopping'
 /** Travels as a CANCEL of id 0, for the same reason. */
 export const EXTEND = 'extend'
 
-/** Frame types of a call's own stream. */
+/** Frame types of a channel. */
 export const HELLO = 1
 export const ITEM = 2
 export const CREDIT = 3
@@ -65,6 +67,10 @@ export const MAX_STREAM_ARGUMENTS = 16
  */
 export type CallKind = FunctionKind | 'context' | 'relay'
 
+export function hasChannel(kind: CallKind | undefined): boolean {
+  return kind === 'stream' || kind === 'context'
+}
+
 /** A streaming argument: its position, and the type in which the function receives it. */
 export type StreamArgument = readonly [index: number, shape: 'iterable' | 'readable']
 
@@ -81,6 +87,8 @@ export interface CallRequest {
   readonly trace?: unknown
   /** From the caller's interceptors, not yet validated. */
   readonly meta?: unknown
+  /** Set if the call's channel is on the lane. */
+  readonly isNarrow?: boolean | undefined
 }
 
 /** One exposed function, as `portal.describe()` lists it. */
@@ -116,7 +124,13 @@ export type LaneReply =
       readonly refused: boolean
     }
   | { readonly type: typeof STOPPING; readonly id: 0; readonly lastId: number; readonly unstarted: readonly unknown[] }
-  | { readonly type: typeof KINSHIP_BACK; readonly id: number; readonly proof: unknown; readonly waits: boolean }
+  | {
+      readonly type: typeof KINSHIP_BACK
+      readonly id: number
+      readonly proof: unknown
+      readonly waits: boolean
+      readonly shares: boolean
+    }
   | { readonly type: typeof REFUSAL; readonly id: number; readonly why: string }
 
 export type StreamFrame =
@@ -138,7 +152,7 @@ export const MAX_REASON_CHARS = 4_096
 
 /** @throws ProtocolError if the frame is not a valid lane request */
 export function parseRequest(frame: unknown): LaneRequest {
-  const [type, id, a, b, c, d, e, f, g] = fields(frame)
+  const [type, id, a, b, c, d, e, f, g, h] = fields(frame)
   if (!isCount(id)) throw new ProtocolError('a lane frame has no request id')
   switch (type) {
     case CALL: {
@@ -146,7 +160,8 @@ export function parseRequest(frame: unknown): LaneRequest {
       if (typeof a !== 'string' || (b !== null && !Array.isArray(b)) || !isCount(c) || kind === undefined)
         throw new ProtocolError('a CALL frame has the wrong shape')
       const streams = e === undefined ? NO_STREAMS : streamArguments(e, b?.length ?? Number.MAX_SAFE_INTEGER)
-      return { type, id, functionId: a, args: b, timeoutMs: c, kind, streams, trace: f, meta: g }
+      const isNarrow = typeof h === 'boolean' && hasChannel(kind) ? h : undefined
+      return { type, id, functionId: a, args: b, timeoutMs: c, kind, streams, trace: f, meta: g, isNarrow }
     }
     case CANCEL:
       if (id === 0 && isCount(d) && isCount(e)) return { type: EXTEND, id: d, timeoutMs: e }
@@ -173,7 +188,7 @@ export function parseReply(frame: unknown): LaneReply {
     return { type: STOPPING, id, lastId: a, unstarted: b }
   if (type === FAILURE)
     return { type, id, failure: a as EncodedFailure, source: isCount(b) ? b : undefined, refused: c === true }
-  if (type === KINSHIP_BACK) return { type, id, proof: a, waits: b === true }
+  if (type === KINSHIP_BACK) return { type, id, proof: a, waits: b === true, shares: c === true }
   if (type === REFUSAL) return { type, id, why: readText(a) }
   throw new ProtocolError(`lane replies of type ${showType(type)} are unknown to this version`)
 }

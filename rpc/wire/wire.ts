@@ -24,7 +24,7 @@ export interface PeerTraffic {
   bytesReceived: number
 }
 
-/** The byte transport under a frame stream: a libp2p stream, or memory when an actor calls itself. */
+/** The byte transport under a frame stream: a libp2p stream, a share of a lane, or memory when an actor calls itself. */
 export interface Wire {
   /** False asks the sender to wait for `onDrain` before it sends more. */
   send(bytes: Uint8Array): boolean
@@ -32,13 +32,23 @@ export interface Wire {
   readonly sendParts?: (parts: readonly Uint8Array[], bytes: number) => boolean | undefined
   /** Resolves when the connection has taken all that was sent, or the wire has closed. */
   readonly written?: () => Promise<void>
-  /** Returning `false` allows the buffer to be freed. */
-  onData: ((bytes: Uint8Array) => unknown) | undefined
+  /** Returning `false` allows the buffer to be freed. With `isChunkEnd`, the bytes so far must be whole frames. */
+  onData: ((bytes: Uint8Array, isChunkEnd?: boolean) => unknown) | undefined
   onDrain: (() => void) | undefined
   /** Called once. Nothing is sent or received afterwards. */
   onClose: ((error: Error | undefined) => void) | undefined
-  /** Ends the writing side after what was sent; the remote sees a clean close. */
-  close(): void
+  /**
+   * Ends the writing side after what was sent; the remote sees a clean close.
+   *
+   * @param isFinished whether the peer closes its side without being told
+   */
+  close(isFinished?: boolean): void
+  /** Runs a flush at the end of the event-loop turn, in place of `setImmediate`. */
+  readonly defer?: ((flush: () => void) => void) | undefined
+  /** Returns a promise while a lane's channels must wait for a rate limit. */
+  readonly paced?: () => Promise<void> | undefined
+  /** Whether its channel begins with a narrow window. */
+  readonly isNarrow?: boolean
   abort(error: Error): void
   /** Resolves when the peer stops sending. After `close`, this means that the peer has read everything. */
   readonly ended: Promise<void>

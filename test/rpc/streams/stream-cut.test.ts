@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { ActorDied, type CallOptions, Cancelled, type Context, expose, type Portal } from '../../../index.ts'
-import { STREAM_PROTOCOL } from '../../../rpc/wire/protocol.ts'
+import { LANE_PROTOCOL, STREAM_PROTOCOL } from '../../../rpc/wire/protocol.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -70,8 +70,11 @@ async function untilUnderWay(...actors: InProcessActor[]): Promise<void> {
     if (performance.now() > end) throw new Error('the transfer did not begin')
 }
 
+/** A large value and a streamed argument have a libp2p stream of their own. Other data is on the lane. */
 async function dataStream(from: InProcessActor, to: InProcessActor): Promise<Stream> {
-  return (await from.network.connect(to.id, [])).streams.find(({ protocol }) => protocol === STREAM_PROTOCOL)!
+  const { streams } = await from.network.connect(to.id, [])
+  const carrying = (wanted: string): Stream | undefined => streams.find(({ protocol }) => protocol === wanted)
+  return carrying(STREAM_PROTOCOL) ?? carrying(LANE_PROTOCOL)!
 }
 
 async function stop(actor: InProcessActor, reason: Cancelled): Promise<void> {

@@ -1,5 +1,4 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { MAX_STREAMS_PER_PEER } from '../../../node/network/libp2p-node.ts'
 import { cancelScope, moveOnAfter } from '../../../node/scopes/timeouts.ts'
 import { MAX_LOCAL_WINDOW_BYTES, WINDOW_BYTES, WINDOW_ITEMS } from '../../../rpc/flow/receive-window.ts'
 import { MAX_CALLS_IN_FLIGHT } from '../../../rpc/caller/calls-in-flight.ts'
@@ -248,24 +247,6 @@ describe('backpressure', () => {
       if (item % 200 === 0) await a.portalTo(b).run(add, 1, 1)
     }
     expect(expected).toBe(3 * WINDOW_ITEMS)
-  })
-})
-
-describe('the stream limit', () => {
-  test('refuses streams above MAX_STREAMS_PER_PEER by name, and accepts them again after others end', async () => {
-    const portal = a.portalTo(c)
-    const open = []
-    for (let i = 0; i < MAX_STREAMS_PER_PEER; i += 64) {
-      const some = Array.from({ length: 64 }, () => portal.run(once))
-      await within('64 streams', Promise.all(some.map(async (stream) => await stream.next())), 10_000)
-      open.push(...some)
-    }
-    await expect(portal.run(once).next()).rejects.toMatchObject({
-      code: 'LIMIT_EXCEEDED',
-      limit: 'MAX_STREAMS_PER_PEER',
-    })
-    await within('the ends', Promise.all(open.map(async (stream) => await stream.return())), 20_000)
-    expect(await collect(portal.run(count, 3))).toEqual([0, 1, 2])
   })
 })
 

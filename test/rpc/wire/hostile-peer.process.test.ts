@@ -9,6 +9,7 @@ import { encodeFailure } from '../../../rpc/codec/error-codec.ts'
 import { MAX_FRAME_BYTES } from '../../../rpc/wire/frame-reader.ts'
 import {
   CALL,
+  CHUNK,
   CANCEL,
   CREDIT,
   DESCRIBE,
@@ -317,15 +318,16 @@ describe('repeated violations', () => {
 describe('as the callee', () => {
   /** A peer that answers every request on its lane with the same bytes. */
   async function answering(
-    reply: (id: number) => Uint8Array,
+    reply: (id: number, request: unknown[]) => Uint8Array,
     stream?: (raw: Stream) => void,
+    shares = false,
   ): Promise<ReturnType<InProcessActor['rpc']['portal']>> {
     await hostile.handle(LANE_PROTOCOL, (raw) => {
       // Without this, it would be refused as a release below the floor.
-      raw.addEventListener('message', () => raw.send(framed([KINSHIP_BACK, 0, null, true])), { once: true })
+      raw.addEventListener('message', () => raw.send(framed([KINSHIP_BACK, 0, null, true, shares])), { once: true })
       raw.addEventListener('message', ({ data: bytes }) => {
-        for (const [, id] of unframed(bytes.subarray()) as [number, number][])
-          if (raw.status === 'open') raw.send(reply(id))
+        for (const request of unframed(bytes.subarray()) as [number, number][])
+          if (raw.status === 'open') raw.send(reply(request[1], request))
       })
     })
     await hostile.handle(STREAM_PROTOCOL, (raw) => raw.addEventListener('message', () => stream?.(raw), { once: true }))
@@ -363,13 +365,34 @@ describe('as the callee', () => {
     )
   })
 
+  const onlyPings = (id: number, [, , functionId]: unknown[]): Uint8Array =>
+    framed([RESULT, functionId === 'greenroom#ping' ? id : id + 1_000, 'x'])
+
+  test.each<[string, Uint8Array]>([
+    ['random bytes', randomSource(4).bytes(1_000)],
+    ['items without credit', framed(...Array.from({ length: 2 * WINDOW_ITEMS }, () => [ITEM, 1]))],
+    ['an end that counts wrong', framed([ITEM, 1], [END, 9])],
+    ['half of a frame', framed([ITEM, 'a long text']).subarray(0, 8)],
+    ['a close', new Uint8Array(0)],
+  ])('it sends %s on the lane: only that stream fails, and its error names the peer', async (_, bytes) => {
+    const reply = (id: number, request: unknown[]): Uint8Array =>
+      request.includes('stream') ? Buffer.concat([framed([CHUNK, id, bytes.length]), bytes]) : onlyPings(id, request)
+    const portal = await answering(reply, undefined, true)
+    await expect(within('the stream', Array.fromAsync(portal.run(flood)))).rejects.toMatchObject({
+      code: 'ACTOR_DIED',
+      actor: { name: 'hostile' },
+    })
+    const { streams } = await a.network.connect(hostile.peerId, [])
+    expect(streams.filter(({ protocol }) => protocol === LANE_PROTOCOL)).toHaveLength(1)
+  })
+
   test.each<[string, (raw: Stream) => void]>([
     ['random bytes', (raw) => raw.send(randomSource(4).bytes(1_000))],
     ['items without credit', (raw) => raw.send(framed(...Array.from({ length: 2 * WINDOW_ITEMS }, () => [ITEM, 1])))],
     ['an end that counts wrong', (raw) => raw.send(framed([ITEM, 1], [END, 9]))],
     ['a reset', (raw) => raw.abort(new Error('no'))],
   ])('it streams %s: the consumer’s error names it', async (_, act) => {
-    const portal = await answering((id) => framed([RESULT, id + 1_000, 'x']), act)
+    const portal = await answering(onlyPings, act)
     const reading = (async () => {
       for await (const __ of portal.run(flood));
     })()
