@@ -8,6 +8,10 @@ export async function* pieces(): AsyncGenerator<Uint8Array> {
   for (;;) yield piece
 }
 
+export async function* three(text: string): AsyncGenerator<string> {
+  for (let i = 0; i < 3; i++) yield text
+}
+
 /** Blocks its thread without using a core, and returns for how long. */
 export function block(ms: number): number {
   const start = performance.now()
@@ -15,4 +19,4 @@ export function block(ms: number): number {
   return performance.now() - start
 }
 
-export const functions = expose(import.meta, { block, pieces, reply, usage }, 'network')
+export const functions = expose(import.meta, { block, pieces, reply, three, usage }, 'network')

@@ -1,7 +1,8 @@
 import { invite, openNursery, run, waitForActor } from '../../index.ts'
 import { busyShare } from '../pool/busy-share.ts'
+import { ARGUMENT } from '../subject.ts'
 import { readSetup, serveRequests, usage } from './end.ts'
-import { functions, pieces } from './functions.ts'
+import { functions, pieces, three } from './functions.ts'
 import { PORTS } from './plan.ts'
 import { type Client, reply } from './workloads.ts'
 
@@ -33,6 +34,7 @@ async function clientOf(name: string): Promise<Client> {
   await portal.run(reply, 'connect')
   return {
     echo: async (value) => await portal.run(reply, value),
+    three: async () => (await Array.fromAsync(portal.run(three, ARGUMENT))).length,
     pool: async (windowMs) => await busyShare(name, windowMs),
     pull: async (_kind, take) => {
       for await (const _ of portal.run(pieces)) if (!take()) break

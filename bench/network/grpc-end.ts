@@ -2,7 +2,7 @@ import { createRequire } from 'node:module'
 import type { Readable, Writable } from 'node:stream'
 import { promisify } from 'node:util'
 import { decode, encode } from '../floors/codec.ts'
-import { PIECE_BYTES } from '../subject.ts'
+import { ARGUMENT, PIECE_BYTES } from '../subject.ts'
 import { readSetup, serveRequests } from './end.ts'
 import { PORTS } from './plan.ts'
 import { reply } from './workloads.ts'
@@ -11,6 +11,7 @@ type Callback = (error: Error | null, value: unknown) => void
 
 interface Stub {
   echo(value: unknown, done: Callback): void
+  three(value: unknown): Readable
   pieces(value: unknown): Readable & { cancel(): void }
 }
 
@@ -43,6 +44,7 @@ const same = (bytes: Buffer): Buffer => bytes
 const request = { requestStream: false, requestSerialize: encode, requestDeserialize: decode }
 const SERVICE = {
   echo: { ...request, path: '/b/echo', responseStream: false, responseSerialize: encode, responseDeserialize: decode },
+  three: { ...request, path: '/b/three', responseStream: true, responseSerialize: encode, responseDeserialize: decode },
   pieces: { ...request, path: '/b/pieces', responseStream: true, responseSerialize: same, responseDeserialize: same },
 }
 
@@ -51,6 +53,10 @@ if (role === 'callee') {
   const piece = Buffer.alloc(PIECE_BYTES)
   server.addService(SERVICE, {
     echo: (call: { request: unknown }, done: Callback) => done(null, reply(call.request)),
+    three: (call: Writable & { request: unknown }) => {
+      for (let i = 0; i < 3; i++) call.write(call.request)
+      call.end()
+    },
     pieces: (call: Writable) => {
       const fill = (): void => {
         while (call.write(piece));
@@ -73,6 +79,7 @@ if (role === 'callee') {
     call.on('error', () => {}).cancel()
     call.resume()
   }
+  const three = async (): Promise<number> => (await Array.fromAsync(stub.three(ARGUMENT))).length
   await echo('connect')
-  await serveRequests({ clients: { grpc: { echo, pull } } })
+  await serveRequests({ clients: { grpc: { echo, pull, three } } })
 }

@@ -2,6 +2,8 @@
 import { once } from 'node:events'
 import { createRequire } from 'node:module'
 import { connect, createServer, type Socket } from 'node:net'
+import { decode, encode } from '../floors/codec.ts'
+import { ARGUMENT } from '../subject.ts'
 import { readSetup, serveRequests } from './end.ts'
 import { PORTS } from './plan.ts'
 import { answer, requestClient } from './request-client.ts'
@@ -9,7 +11,8 @@ import { answer, requestClient } from './request-client.ts'
 /** The part of protomux-rpc that is used here. It is installed on demand, so its own types are not available. */
 interface Rpc {
   request(method: string, bytes: Uint8Array): Promise<Uint8Array>
-  respond(method: string, handler: (bytes: Uint8Array) => Uint8Array): void
+  event(method: string, bytes: Uint8Array): void
+  respond(method: string, handler: (bytes: Uint8Array) => Uint8Array | void): void
   cork(): void
   uncork(): void
 }
@@ -38,6 +41,26 @@ function corkFor(rpc: Rpc, message: Uint8Array): void {
   })
 }
 
+/** It has no streams. The cheapest stand-in is a request, an event for each item, and a reply, without backpressure. */
+function streamsOver(rpc: Rpc): () => Promise<number> {
+  const open = new Map<number, unknown[]>()
+  let lastId = 0
+  rpc.respond('item', (bytes) => {
+    const [id, item] = decode(bytes) as [number, unknown]
+    open.get(id)?.push(item)
+  })
+  return async () => {
+    const id = ++lastId
+    const items: unknown[] = []
+    const request = encode([id, ARGUMENT])
+    open.set(id, items)
+    corkFor(rpc, request)
+    await rpc.request('three', request)
+    open.delete(id)
+    return items.length
+  }
+}
+
 if (role === 'callee') {
   const server = createServer((socket) => {
     const rpc = open(socket)
@@ -45,6 +68,12 @@ if (role === 'callee') {
       const bytes = answer(request)
       corkFor(rpc, bytes)
       return bytes
+    })
+    rpc.respond('three', (request) => {
+      corkFor(rpc, request)
+      const [id, text] = decode(request) as [number, string]
+      for (let i = 0; i < 3; i++) rpc.event('item', encode([id, text]))
+      return encode(null)
     })
   })
   await once(server.listen(PORTS.hyper, host), 'listening')
@@ -56,5 +85,5 @@ if (role === 'callee') {
     return rpc.request('echo', bytes)
   })
   await client.echo('connect')
-  await serveRequests({ clients: { hyper: client } })
+  await serveRequests({ clients: { hyper: { ...client, three: streamsOver(rpc) } } })
 }

@@ -16,6 +16,8 @@ const PACKAGES = ['@grpc/grpc-js@1.14.7', 'protomux-rpc@1.10.1', '@hyperswarm/se
 const WARM_UP: Readonly<Record<Work, number>> = {
   calls: 2,
   call: 0.5,
+  shorts: 4,
+  short: 2,
   records: 1.5,
   texts: 3,
   stream: 0.5,
@@ -45,7 +47,8 @@ export async function measureNetwork(options: Options, print: (line: string) => 
     await hosts.start(columns, tools)
     print(`\n${head(link)}`)
     for (const [work, plans] of Map.groupBy(link.rows, (plan) => plan.work)) {
-      const readings = await takeTurns(hosts, columns, work, rounds, options.windowMs)
+      const able = work === 'short' || work === 'shorts' ? columns.filter(hasStreams) : columns
+      const readings = await takeTurns(hosts, able, work, rounds, options.windowMs)
       const rows = plans.map((plan) => rowOf(link, plan, readings))
       for (const row of rows) print(printed(row))
       all.push(...rows)
@@ -56,6 +59,10 @@ export async function measureNetwork(options: Options, print: (line: string) => 
 
 function isRival(column: Column): boolean {
   return RIVALS.some((rival) => rival === column)
+}
+
+function hasStreams(column: Column): boolean {
+  return column !== 'tls' && column !== 'zmq'
 }
 
 async function installRivals(): Promise<string | undefined> {

@@ -15,7 +15,7 @@ export function systemOf(column: Column): System {
   return column === 'child' || column === 'root' ? 'greenroom' : column
 }
 
-export type Work = 'call' | 'calls' | 'records' | 'texts' | 'stream' | 'value' | 'beside' | 'pool'
+export type Work = 'call' | 'calls' | 'short' | 'shorts' | 'records' | 'texts' | 'stream' | 'value' | 'beside' | 'pool'
 
 export interface NetworkRowPlan {
   readonly name: string
@@ -25,6 +25,8 @@ export interface NetworkRowPlan {
   /** Bounds of the child's figure. */
   readonly atLeast?: number
   readonly atMost?: number
+  /** The least ratio of the child's figure to those of grpc-js and hyperswarm. */
+  readonly overRivals?: number
 }
 
 export interface LinkPlan extends LinkShape {
@@ -62,12 +64,18 @@ const OVER_FORK: NetworkRowPlan = {
   atMost: 1.8,
 }
 
+/** Also only for a link without delay. */
+const SHORT_STREAMS: readonly NetworkRowPlan[] = [
+  { name: 'streams of 3, 32 in flight', unit: 'per s', work: 'shorts', metric: 'rate', overRivals: 2 },
+  { name: 'streams of 3, 1 in flight', unit: 'per s', work: 'short', metric: 'rate', overRivals: 2 },
+]
+
 export const LINKS: readonly LinkPlan[] = [
   ...[0, 2, 40].map((ms) => ({
     id: `network-${ms}`,
     title: `${ms} ms round trip`,
     roundTripMs: ms,
-    rows: ms === 0 ? [...ROWS, OVER_FORK] : ROWS,
+    rows: ms === 0 ? [...ROWS, OVER_FORK, ...SHORT_STREAMS] : ROWS,
   })),
   {
     id: 'network-limited',

@@ -17,7 +17,7 @@ const OTHERS = COLUMNS.filter((column) => column !== 'child')
 const WIDTHS = [27, 7, ...COLUMNS.map(() => 13), ...OTHERS.map(() => 6)]
 
 export function rowOf(link: LinkPlan, plan: NetworkRowPlan, readings: ReadonlyMap<Column, Reading[]>): NetworkRow {
-  const { name, unit, work, metric, atLeast, atMost } = plan
+  const { name, unit, work, metric, atLeast, atMost, overRivals } = plan
   const cells: NetworkRow['cells'] = {}
   for (const [column, rounds] of readings) {
     const samples = rounds.map((reading) => reading[metric]!)
@@ -33,6 +33,11 @@ export function rowOf(link: LinkPlan, plan: NetworkRowPlan, readings: ReadonlyMa
     }
     if (metric === 'rate') targets.push({ target: `/root >= ${CHILD_SHARE}`, met: ratios.root! >= CHILD_SHARE })
     if (atLeast !== undefined) targets.push({ target: `>= ${atLeast}`, met: child.median >= atLeast })
+    for (const rival of ['grpc', 'hyper'] as const) {
+      const ratio = ratios[rival]
+      if (overRivals !== undefined && ratio !== undefined)
+        targets.push({ target: `/${rival} >= ${overRivals}`, met: ratio >= overRivals })
+    }
     if (atMost !== undefined) targets.push({ target: `<= ${atMost}`, met: child.median <= atMost })
   }
   return { id: `${link.id}-${work}-${metric}`, name, unit, cells, ratios, targets }

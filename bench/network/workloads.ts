@@ -5,7 +5,11 @@ import { percentile } from '../timing/statistics.ts'
 import { VALUES } from '../values.ts'
 import type { Work } from './plan.ts'
 
-export type Client = Pick<Subject, 'echo' | 'pull'> & { readonly pool?: (windowMs: number) => Promise<Outcome> }
+export type Client = Pick<Subject, 'echo' | 'pull'> & {
+  readonly pool?: (windowMs: number) => Promise<Outcome>
+  /** Reads a stream of three items, and returns their number. */
+  readonly three?: () => Promise<number>
+}
 
 /** `done` counts the calls or megabytes that the CPU time is divided by. */
 export interface Outcome {
@@ -41,6 +45,11 @@ export async function perform(client: Client, work: Work, windowMs: number, roun
       return await ratePerSecond(1, windowMs / 2, () => client.echo(ARGUMENT))
     case 'calls':
       return await ratePerSecond(64, windowMs / 2, () => client.echo(ARGUMENT))
+    case 'short':
+    case 'shorts':
+      return await ratePerSecond(work === 'short' ? 1 : 32, windowMs, async () => {
+        if ((await client.three!()) !== 3) throw new Error('a stream has not had three items')
+      })
     case 'records':
       return await ratePerSecond(8, windowMs / 2, () => client.echo(RECORDS))
     case 'texts':
