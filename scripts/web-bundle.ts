@@ -20,6 +20,7 @@ const REPLACED = new Map([
   ['node:util', shim('util')],
   [join(root, 'node/actor/contain-failure.ts'), shim('contain-failure')],
   [join(root, 'node/actor/log.ts'), shim('absent')],
+  [join(root, 'node/async/transient-map.ts'), shim('absent')],
   [join(root, 'node/errors/error-source.ts'), shim('absent')],
   [join(root, 'node/history/history-writer.ts'), shim('absent')],
   [join(root, 'node/network/libp2p-internals/warn-missing.ts'), shim('absent')],
@@ -31,10 +32,14 @@ const REPLACED = new Map([
   [join(root, 'node/system/release-floor.ts'), shim('absent')],
   [join(root, 'rpc/access/loans.ts'), shim('absent')],
   [join(root, 'rpc/access/users.ts'), shim('absent')],
+  [join(root, 'rpc/codec/compile-shape.ts'), shim('absent')],
   [join(root, 'rpc/codec/record-walks.ts'), shim('absent')],
   [join(root, 'rpc/stats/stats.ts'), shim('stats')],
   [join(root, 'rpc/streams/destroyable.ts'), shim('absent')],
+  [join(root, 'rpc/streams/trailing-bytes.ts'), shim('absent')],
   [join(root, 'rpc/wire/check-readable.ts'), shim('absent')],
+  [join(root, 'rpc/wire/frame-timeout.ts'), shim('absent')],
+  [join(root, 'rpc/wire/lane-frame-reader.ts'), shim('absent')],
 ])
 const GLOBALS = ['Buffer', 'Float16Array', 'process', 'setTimeout', 'clearTimeout', 'setImmediate', 'queueMicrotask']
 
@@ -68,6 +73,7 @@ export async function writeWebBundle(to: string): Promise<void> {
   const bundle = await rolldown({
     input: join(root, 'web', 'index.ts'),
     platform: 'browser',
+    optimization: { inlineConst: { mode: 'all', pass: 3 } },
     plugins: [forBrowsers, forSafari, packageList()],
     // A page calls only a few of the built-ins that its modules define.
     treeshake: { manualPureFunctions: ['defineBuiltin', 'unchecked', 'returns', 'orElse'] },

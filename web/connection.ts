@@ -11,7 +11,6 @@ import { unwrapFailuresOf, WATCHES_PROTOCOL } from '../rpc/guest/guest-protocol.
 import { Stats } from '../rpc/stats/stats.ts'
 import { type PartWire, startCall } from '../rpc/streams/argument-pumps.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from '../rpc/wire/protocol.ts'
-import { TREE_KEY_BYTES, TreeAuth } from '../rpc/wire/tree-auth.ts'
 import { libp2pWire, type Wire, type WireOwner } from '../rpc/wire/wire.ts'
 import { type Admitted, type Handshake, type Muxer, newStream, type PageWelcome } from './handshake.ts'
 import { Pulse } from './pulse.ts'
@@ -68,12 +67,11 @@ export class Connection implements CallOpener {
     this.#muxer = muxer
     this.pulse = new Pulse(socket, muxer, () => this.close('it does not answer'))
     let lastId = 0
-    // A page is a tree of its own.
-    const treeKey = crypto.getRandomValues(new Uint8Array(TREE_KEY_BYTES))
     this.#lane = new Lane({
       peer: gateway,
       nextId: () => ++lastId,
-      peerAuth: new TreeAuth(self.id, treeKey, 'none').forPeer(gateway.id),
+      // A page belongs to no tree, so it has nothing to prove.
+      peerAuth: { proof: new Uint8Array(), seesStacks: false, verify: () => {} },
       stats: new Stats(),
       onClose: async (): Promise<undefined> => {
         this.close('the connection was lost')

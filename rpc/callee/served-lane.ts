@@ -12,9 +12,9 @@ import { isBuiltin } from '../functions/define-builtin.ts'
 import { servedSpan } from '../tracing/call-span.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
 import type { PeerAuth } from '../wire/tree-auth.ts'
-import { LaneFrameReader } from '../wire/lane-frames.ts'
+import { LaneFrameReader } from '../wire/lane-frame-reader.ts'
 import { MAX_OPEN_STREAMS, Multiplexer } from '../wire/multiplexer.ts'
-import { assembling } from '../streams/assembly-budget.ts'
+import { assembling, type Reserve } from '../streams/assembly-budget.ts'
 import { Channel } from '../streams/channel.ts'
 import { cancelForCut } from '../streams/stream-cut.ts'
 import type { ReadyRequest } from '../streams/large-values.ts'
@@ -75,6 +75,7 @@ export class ServedLane {
   /** Tasks that wait for the lane's next time slice. */
   readonly #waiting = new Fifo<WaitingTask>()
   readonly #replies: Replies
+  readonly #reserve: Reserve
   readonly #slice: TimeSlice
   readonly #meterFor = (sentId: string): HeapMeter => {
     const functionId = this.#userCallOf(sentId)?.functionId ?? sentId
@@ -103,6 +104,7 @@ export class ServedLane {
     this.#dispatcher = dispatcher
     this.#peer = peer
     this.#wire = wire
+    this.#reserve = assembling.of(peer)
     this.#peerAuth = peerAuth
     const frames: FrameStream = new FrameStream(wire, {
       maxHeapBytes: MAX_FIELDS_BYTES,
@@ -201,7 +203,7 @@ export class ServedLane {
     const task = this.#begin(request.id, what, request.timeoutMs, request.kind, request.trace)
     task.user = userCall?.user
     try {
-      if (request.isNarrow !== undefined) this.#openChannel(task, request.isNarrow)
+      if (request.isNarrow !== undefined) this.#openChannel(task, request)
     } catch (error) {
       this.#channels!.write(task.id)
       return this.#replies.fail(task, error)
@@ -221,17 +223,17 @@ export class ServedLane {
   }
 
   /** @throws LimitExceeded */
-  #openChannel(task: Task, isNarrow: boolean): void {
+  #openChannel(task: Task, { isNarrow, adapts }: CallRequest): void {
     this.#channels ??= new Multiplexer(this.#wire, this.#frames)
     const onClose = this.#dispatcher.guests?.beginStream(task.kind === 'context')
     try {
-      task.channel = new Channel(this.#channels.open(task.id, isNarrow), { onClose }, assembling.of(this.#peer), true)
+      task.channel = new Channel(this.#channels.open(task.id, isNarrow), { onClose }, this.#reserve, true)
     } catch (error) {
       onClose?.()
       throw error
     }
     task.channel.onCut = (cause) => cancelForCut(task, this.#peer, cause)
-    task.channel.beginOnLane(task.kind, 'callee')
+    task.channel.beginOnLane(task.kind, 'callee', adapts)
   }
 
   /** Ignores a guest's `meta`. Returns the error with which to refuse the call, if it is invalid. */

@@ -19,6 +19,8 @@ export interface OpenedCall {
   readonly channel: Channel
 }
 
+const NO_EVENTS: ChannelEvents = {}
+
 /** Starts a stream or context call. */
 export async function openCall(
   caller: CallOpener,
@@ -27,7 +29,7 @@ export async function openCall(
   args: readonly unknown[],
   kind: CallKind,
   scope: CancelScope,
-  events: ChannelEvents = {},
+  events: ChannelEvents = NO_EVENTS,
 ): Promise<OpenedCall> {
   const open = async (to: Target): Promise<OpenedCall> =>
     await openOnce(caller, to, functionId, args, kind, scope, events)

@@ -1,3 +1,4 @@
+import { type Build, compileShape, type ValueSource } from './compile-shape.ts'
 import { COST } from './heap-budget.ts'
 import { setOwn } from './set-own.ts'
 
@@ -17,17 +18,12 @@ const SHAPES_PER_CONSTRUCTOR = 128
 const MAX_INDEX_GAP = 1_024
 const MAX_SPARSE_INDEX = 5_000
 
-interface ValueSource {
-  value(): unknown
-}
-type Build = new (source: ValueSource) => object
 type Empty = new () => Record<string, unknown>
 
 /** By the hash of the encoded keys. Of two shapes with one hash, the later stays. */
 const cache = new Map<number, RecordShape>()
 let cachedBytes = 0
 let compiled = 0
-let serial = 0
 let sharedEmpty: Empty | undefined
 
 /** Builds the objects of one key set. */
@@ -105,7 +101,7 @@ export class RecordShape {
   }
 
   #compile(): void {
-    this.#build = compile(this.#keys)
+    this.#build = compileShape(this.#keys)
     if (this.#build !== undefined) this.heapBytes -= (COST.entry - COST.slot) * this.#keys.length
   }
 }
@@ -140,26 +136,4 @@ function emptyConstructor(): Empty {
   const { Object: Plain } = { Object: function (this: void): void {} }
   Plain.prototype = Object.prototype
   return Plain as unknown as Empty
-}
-
-/**
- * V8 builds objects several times faster in a function that sees only one key set. The keys are passed as arguments, so
- * no text from a peer becomes code.
- */
-function compile(keys: readonly string[]): Build | undefined {
-  const names = keys.map((_, i) => `k${i}`)
-  const fields = names.map((name) => `this[${name}] = source.value()`)
-  try {
-    // Functions with equal text would share their type feedback, so each is numbered.
-    // oxlint-disable-next-line typescript/no-implied-eval -- the text depends only on the number of keys
-    const bind = new Function(...names, `return function (source) { ${fields.join(';')} } // ${serial++}`)
-    // V8 specialises a store only for the interned copy of a key, which `Object.keys` returns.
-    const build = (bind as (...keys: string[]) => Build)(...keys.flatMap((key) => Object.keys({ [key]: 0 })))
-    // A constructor keeps all fields inside the object. With this prototype, it makes plain objects.
-    build.prototype = Object.prototype
-    return build
-  } catch {
-    // A content security policy or a Node flag forbids it.
-    return undefined
-  }
 }

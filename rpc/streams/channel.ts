@@ -151,8 +151,8 @@ export class Channel implements CountedStream, FrameHandler {
   }
 
   /** Begins a channel on a lane. Its CALL stands for HELLO, and for the END of a caller that only reads. */
-  beginOnLane(kind: CallKind, role: StreamOf['role']): void {
-    if (role === 'callee') this.#link?.accept(this.#gate)
+  beginOnLane(kind: CallKind, role: StreamOf['role'], adapts = false): void {
+    if (adapts) this.#link?.accept(this.#gate)
     if (kind !== 'stream') return
     if (role === 'callee') return this.#receiver.onEnd(0, false)
     this.#sendEnded = true

@@ -89,6 +89,7 @@ export interface CallRequest {
   readonly meta?: unknown
   /** Set if the call's channel is on the lane. */
   readonly isNarrow?: boolean | undefined
+  readonly adapts?: boolean
 }
 
 /** One exposed function, as `portal.describe()` lists it. */
@@ -114,6 +115,7 @@ export type LaneRequest =
 export type LaneReply =
   | { readonly type: typeof RESULT; readonly id: number; readonly value: unknown }
   | { readonly type: typeof LARGE_OUTCOME; readonly id: number }
+  | { readonly type: typeof CHUNK; readonly id: number; readonly bytes: number }
   | {
       readonly type: typeof FAILURE
       readonly id: number
@@ -152,7 +154,7 @@ export const MAX_REASON_CHARS = 4_096
 
 /** @throws ProtocolError if the frame is not a valid lane request */
 export function parseRequest(frame: unknown): LaneRequest {
-  const [type, id, a, b, c, d, e, f, g, h] = fields(frame)
+  const [type, id, a, b, c, d, e, f, g, h, i] = fields(frame)
   if (!isCount(id)) throw new ProtocolError('a lane frame has no request id')
   switch (type) {
     case CALL: {
@@ -161,7 +163,19 @@ export function parseRequest(frame: unknown): LaneRequest {
         throw new ProtocolError('a CALL frame has the wrong shape')
       const streams = e === undefined ? NO_STREAMS : streamArguments(e, b?.length ?? Number.MAX_SAFE_INTEGER)
       const isNarrow = typeof h === 'boolean' && hasChannel(kind) ? h : undefined
-      return { type, id, functionId: a, args: b, timeoutMs: c, kind, streams, trace: f, meta: g, isNarrow }
+      return {
+        type,
+        id,
+        functionId: a,
+        args: b,
+        timeoutMs: c,
+        kind,
+        streams,
+        trace: f,
+        meta: g,
+        isNarrow,
+        adapts: i === true,
+      }
     }
     case CANCEL:
       if (id === 0 && isCount(d) && isCount(e)) return { type: EXTEND, id: d, timeoutMs: e }
@@ -184,6 +198,7 @@ export function parseReply(frame: unknown): LaneReply {
   if (!isCount(id)) throw new ProtocolError('a lane frame has no request id')
   if (type === RESULT) return { type, id, value: a }
   if (type === LARGE_OUTCOME) return { type, id }
+  if (type === CHUNK && isCount(a)) return { type, id, bytes: a }
   if (type === FAILURE && id === 0 && isCount(a) && Array.isArray(b))
     return { type: STOPPING, id, lastId: a, unstarted: b }
   if (type === FAILURE)

@@ -11,6 +11,25 @@ export class RecordWalks {
   get(): undefined {}
 }
 
+export function compileShape(): undefined {}
+
+/** The same holds for the shortcut past the codec. */
+export class LaneFrameReader {
+  readResult(): void {}
+  readChunk(): void {}
+}
+
+/** A page copies a large buffer once more instead. */
+export function withTrailingBytes(): undefined {}
+
+/** A page makes too few calls to strain the garbage collector. */
+export const TransientMap: MapConstructor = Map
+
+/** A page's pings detect a stalled gateway. */
+export const FRAME_TIMEOUT_MS = 0
+export function watchStall(): void {}
+export function unwatchStall(): void {}
+
 export function isPortal(): false {
   return false
 }
