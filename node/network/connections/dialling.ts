@@ -337,11 +337,16 @@ export class Dialling {
     return await withLoopTimeout(ms, async (signal) => await firstToAnswer(targets, attempt, keep, signal), options)
   }
 
-  /** Returns the running dial of an address, or starts one. So an address never has two. */
+  /**
+   * Returns the latest running dial of an address, or starts one. An accepted dial may have been lost, so an old one gets
+   * another beside it. Each is shared for twice as long, which leaves a busy peer few.
+   */
   dialOf(address: string, start: StartDial, ms = 0): SharedDial {
     const running = this.#dials.get(address)
-    if (running?.isAborted === false) return running
+    const latest = running?.isAborted === false ? running : undefined
+    if (latest !== undefined && performance.now() - latest.startedAt < latest.sharedMs) return latest
     const dial = new SharedDial(start, DIAL_TIMEOUT_MS, Math.max(ms, ACCEPTED_DIAL_MS), this.#closing.signal)
+    if (latest !== undefined) dial.sharedMs = 2 * latest.sharedMs
     const forget = (): void => {
       if (this.#dials.get(address) === dial) this.#dials.delete(address)
     }

@@ -6,6 +6,10 @@ import { SOCKET_CONNECTED } from '../transports/transport-addresses.ts'
 /** Progress events after which only the peer's answer is missing: its system, or its relay, has accepted the connection. */
 const ACCEPTED = new Set([SOCKET_CONNECTED, 'upgrader:encrypt-outbound-connection', 'circuit-relay:open-hop-stream'])
 
+/** Milliseconds for which later callers join an address's first dial. @limit Internal */
+// It is below the shortest suspicion of the profile `lan`, so that a lost dial causes no death.
+const SHARED_DIAL_MS = 2_500
+
 export interface DialOptions {
   readonly signal: AbortSignal
   readonly onProgress?: (event: { readonly type: string }) => void
@@ -19,6 +23,7 @@ export type StartDial = (options: DialOptions) => Promise<Connection>
  */
 export class SharedDial {
   readonly startedAt = performance.now()
+  sharedMs = SHARED_DIAL_MS
   readonly connection: Promise<Connection>
   readonly #accepted = new AbortController()
   readonly #unwanted = new AbortController()

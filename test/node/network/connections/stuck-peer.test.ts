@@ -55,6 +55,24 @@ test('a stuck seed is dialled once, and its late answer serves the next attempt'
   expect(path.accepted()).toBe(1)
 })
 
+test('a dial that was accepted and lost does not keep a later one from starting', async () => {
+  await using pair = await startPair()
+  const { lower, higher } = pair
+  await using path = await startLossyPath(portOf(higher))
+  const addresses = [`/ip4/127.0.0.1/tcp/${path.port}`]
+  path.hold()
+  const attempt = async () => await lower.connect(higher.peerId, addresses, AbortSignal.timeout(200)).catch(() => {})
+  await eventually(
+    'a second dial arrives',
+    async () => {
+      await attempt()
+      return path.accepted() === 2
+    },
+    6_000,
+  )
+  expect(lower.connections()).toEqual([])
+})
+
 test('a dial that nobody waits for is no route', async () => {
   await using pair = await startPair()
   const { lower, higher } = pair
