@@ -70,7 +70,7 @@ export class GuestConnection {
     const { quota } = this.#session.account
     if (stream.status !== 'open') return
     try {
-      stream.addEventListener('close', quota.beginStream(true), { once: true })
+      stream.addEventListener('close', quota.beginStream(false), { once: true })
     } catch (error) {
       return stream.abort(error as Error)
     }

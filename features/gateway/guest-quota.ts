@@ -113,9 +113,9 @@ export class GuestQuota<Connection = unknown> implements GuestLoad {
     })
   }
 
-  /** Counts a libp2p stream or a channel. One that takes no items costs little, so it may wait with its call. */
-  beginStream(takesItems: boolean): () => void {
-    if (this.#streams >= this.#maxStreams + (takesItems ? 0 : PAGE_CALLS_WAITING))
+  /** Counts a libp2p stream or a channel. A channel on the lane may wait with its call. */
+  beginStream(isOnLane: boolean): () => void {
+    if (this.#streams >= this.#maxStreams + (isOnLane ? PAGE_CALLS_WAITING : 0))
       throw new LimitExceeded('GUEST_CALLS', 'too many streams are open under this invitation or login')
     this.#streams += 1
     return () => {

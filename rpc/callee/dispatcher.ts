@@ -21,8 +21,8 @@ export interface GuestLoad {
   unanswered: number
   /** Beyond this many, calls are refused at once. */
   readonly maxUnanswered: number
-  /** Counts a stream until the result is called. @param takesItems whether the guest can fill it @throws LimitExceeded */
-  beginStream(takesItems: boolean): () => void
+  /** Counts a stream until the result is called. @throws LimitExceeded */
+  beginStream(isOnLane: boolean): () => void
 }
 
 /** The part of the callee that a served lane uses. */

@@ -225,7 +225,7 @@ export class ServedLane {
   /** @throws LimitExceeded */
   #openChannel(task: Task, { isNarrow, adapts }: CallRequest): void {
     this.#channels ??= new Multiplexer(this.#wire, this.#frames)
-    const onClose = this.#dispatcher.guests?.beginStream(task.kind === 'context')
+    const onClose = this.#dispatcher.guests?.beginStream(true)
     try {
       task.channel = new Channel(this.#channels.open(task.id, isNarrow), { onClose }, this.#reserve, true)
     } catch (error) {

@@ -12,6 +12,8 @@ const FIRST_PROBE_MS = 1_000
 /** A PING follows each such part of the limit, but no fewer bytes than the minimum. */
 const PINGS_PER_LIMIT = 6
 const MIN_PING_BYTES = 32 * 1024
+/** Unanswered PINGs of new streams. Each stream that ends scans them. */
+const MAX_FIRST_PINGS = 64
 /** 250 Mbit/s. On a slower link, larger writes save little CPU time, and their bursts widen the receiver's window. */
 const FAST_BYTES_PER_MS = 250 * 125
 
@@ -97,7 +99,7 @@ export class FlowLink {
   accept(user: LinkUser): void {
     this.negotiated = true
     if (this.#probeAt === 0) this.#probe(user)
-    else if (!this.#estimate.isMeasured) this.#ping(user)
+    else if (!this.#estimate.isMeasured && this.#pings.length < MAX_FIRST_PINGS) this.#ping(user)
   }
 
   /** Whether a stream may send now. If not, it is queued for `onRoom`. */

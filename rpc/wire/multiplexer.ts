@@ -60,10 +60,14 @@ export class Multiplexer {
     return wire
   }
 
+  /** Frees a wide window at once, because the peer may reuse it before the channel's last bytes have left. */
+  stopReceiving(wire: ChannelWire): void {
+    if (!wire.isNarrow) this.#wide -= 1
+  }
+
   forget(wire: ChannelWire): void {
     this.#wires.delete(wire.id)
     this.#waiting.remove(wire)
-    if (!wire.isNarrow) this.#wide -= 1
     if (this.#receiver === wire) this.#receiver = undefined
     if (this.size === 0) this.#onEmpty?.()
   }
@@ -182,6 +186,7 @@ class ChannelWire implements Wire {
   close(isFinished = false): void {
     if (this.#state !== 'open') return
     this.#state = isFinished ? 'finished' : 'left'
+    if (isFinished) this.#multiplexer.stopReceiving(this)
     if (this.#unsent === undefined) this.takeTurn()
   }
 
@@ -203,6 +208,7 @@ class ChannelWire implements Wire {
   cut(error: Error | undefined): void {
     if (this.#state === 'closed') return
     const wasOpen = this.#state === 'open'
+    if (this.#state !== 'finished') this.#multiplexer.stopReceiving(this)
     this.#state = 'closed'
     this.#unsent = undefined
     this.#multiplexer.forget(this)
