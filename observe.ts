@@ -52,6 +52,7 @@ export type {
 export type { ActorVitals, ConnectionVitals, StaleCodeVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
 export type { ProcessReading } from './node/actor/process-meter.ts'
 export type { EntityStats } from './telemetry/entity-stats.ts'
+export type { KeysStats, LiveStats, MapStats, PresenceStats } from './telemetry/live-stats.ts'
 export type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-stats.ts'
 
 // # History

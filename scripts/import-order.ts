@@ -44,7 +44,7 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
   discovery: ['records', 'core', 'rendezvous', 'shell', 'seeds', 'lookup', 'arbiter', 'admission'],
   nursery: ['events', 'process', 'runtime', 'placement', 'spawn', 'supervision', 'inspect'],
   features: ['grants', 'gateway', 'guest', 'joining', 'observer', 'history', 'code', 'hosting'],
-  patterns: ['operators', 'service'],
+  patterns: ['operators', 'service', 'live'],
   durable: [
     'store',
     'sql',

@@ -18,6 +18,7 @@ import { core } from '../nursery/inspect/core-builtins.ts'
 import type { Feature } from '../nursery/runtime/feature.ts'
 import { entityAdmin } from '../durable/replica/admin-feature.ts'
 import { entities } from '../durable/client/feature.ts'
+import { liveState } from '../patterns/live/feature.ts'
 import { batchBuiltins } from '../patterns/pool/serve-batches.ts'
 import { leftCallsBuiltin } from '../patterns/pool/serve-left-calls.ts'
 import { queueBuiltins } from '../patterns/pool/serve-queue.ts'
@@ -70,6 +71,7 @@ export const FEATURES: readonly Feature[] = [
   entityStore,
   entities,
   entityAdmin,
+  liveState,
   { builtins: topicBuiltins },
   { builtins: [...batchBuiltins, ...queueBuiltins, leftCallsBuiltin] },
 ]

@@ -3,6 +3,7 @@ import type { ActorRef } from '../node/errors/errors.ts'
 import type { ProcessReading } from '../node/actor/process-meter.ts'
 import type { DeployStats } from './deploy-stats.ts'
 import type { EntityStats } from './entity-stats.ts'
+import type { LiveStats } from './live-stats.ts'
 import type { PatternStats } from './pattern-stats.ts'
 
 /** The part of an actor's vitals from which metrics are computed. Times are milliseconds since the epoch. */
@@ -22,6 +23,8 @@ export interface ActorReading extends ActorRef, ProcessReading {
   readonly stats: ActorStats
   /** The kinds of entities that the actor serves. Absent if there are none. */
   readonly entities?: readonly EntityStats[]
+  /** The actor's sharded kinds, presences and shared maps. Absent if there are none. */
+  readonly live?: readonly LiveStats[]
   /** Set for a root with `allowCode`: its disk and its deployments. */
   readonly deploy?: DeployStats
   /** Sums that the limits of the lists in vitals do not affect. Brief vitals omit the field. */
