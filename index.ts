@@ -169,6 +169,12 @@ export { currentUser } from './rpc/callee/current-user.ts'
 export type { TopicSubscribeOptions } from './patterns/topic/subscription.ts'
 export { topic, type Topic } from './patterns/topic/topic.ts'
 
+// # Live state
+export type { LiveChanges, LiveEntry } from './patterns/live/entries.ts'
+export type { LiveReader } from './patterns/live/handle.ts'
+export { type Presence, presence } from './patterns/live/presence.ts'
+export { type SharedMap, sharedMap } from './patterns/live/shared-map.ts'
+
 // # Cancellation
 // See docs/guides/calls.md#cancellation.
 export {

@@ -8,6 +8,7 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { type Feature, settingsOf, type StartingActor } from '../../nursery/runtime/feature.ts'
 import { LazyState } from '../../nursery/runtime/runtime-state.ts'
 import { serveWith } from '../../rpc/functions/define-builtin.ts'
+import { isOwnFile } from '../../rpc/functions/exposed.ts'
 import { CODE_OFFER, CODE_PLAN, CODE_PUT } from './builtins.ts'
 import { CODE_GROUP, codeHosts, codeStoreOf } from './code-host.ts'
 import type { Shipper } from './shipper.ts'
@@ -148,7 +149,7 @@ export function acceptsCode(actor: StartingActor): boolean {
 /** Whether this actor sends code along when it places an actor with these modules. */
 export function shipsCode(runtime: ActorRuntime, modules: ActorSpec['modules']): boolean {
   const { ship, shipped } = settingsOf(runtime, code)
-  return (ship === true || shipped !== undefined) && modules.some((module) => typeof module !== 'string')
+  return (ship === true || shipped !== undefined) && modules.some(isOwnFile)
 }
 
 function receiverOf(runtime: ActorRuntime): CodeReceiver {

@@ -9,6 +9,7 @@ import type { SpawnOrder } from '../../nursery/placement/spawn-protocol.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { PlacementAttempt } from '../../nursery/runtime/feature.ts'
 import type { Target } from '../../rpc/caller/target.ts'
+import { isOwnFile } from '../../rpc/functions/exposed.ts'
 import type { CodeVersion, Platform } from './format/manifest.ts'
 import { progressOf, showLeftOut, showUpload } from './progress.ts'
 import { Project } from './scan/project.ts'
@@ -56,13 +57,11 @@ export class Shipper {
     signal,
   }: PlacementAttempt): Promise<Pick<SpawnOrder, 'modules'> & { shipped: ShippedOrder }> {
     signal.throwIfAborted()
-    const own = spec.modules.filter((module) => typeof module !== 'string')
+    const own = spec.modules.filter(isOwnFile)
     const files = own.map(({ url }) => fileURLToPath(url))
     const { shipped, names } = await this.#join(host, files, signal)
     const modules = spec.modules.map((module) =>
-      typeof module === 'string'
-        ? moduleName(module)
-        : { name: names[own.indexOf(module)]!, namespace: module.namespace },
+      isOwnFile(module) ? { name: names[own.indexOf(module)]!, namespace: module.namespace } : moduleName(module),
     )
     return { modules, shipped }
   }

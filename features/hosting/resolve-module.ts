@@ -5,7 +5,8 @@ import { pathToFileURL } from 'node:url'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { shortageOf } from '../../node/system/shortage.ts'
 import { packageAround } from '../../rpc/functions/package-path.ts'
-import { checkModuleName } from '../../nursery/placement/module-name.ts'
+import { BUILTIN_URL } from '../../rpc/functions/exposed.ts'
+import { BUILTIN_MODULE_NAME, checkModuleName } from '../../nursery/placement/module-name.ts'
 import { pnpmPatternsOf } from '../code/pnpm-workspace.ts'
 import { parseShippedName } from '../code/shipped.ts'
 import { treeFolder } from '../code/cache/layout.ts'
@@ -19,6 +20,7 @@ import { treeFolder } from '../code/cache/layout.ts'
  * @throws InvalidArgument listing the paths tried
  */
 export function resolveModule(name: string, directory: string, store?: string): string {
+  if (name === BUILTIN_MODULE_NAME) return BUILTIN_URL
   const shipped = parseShippedName(name)
   if (shipped !== undefined && store !== undefined)
     return pathToFileURL(join(treeFolder(store, shipped.tree), checkModuleName(shipped.path))).href

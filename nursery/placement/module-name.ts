@@ -1,8 +1,11 @@
 import { inspect } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import type { ExposedModule } from '../../rpc/functions/exposed.ts'
+import { BUILTIN_URL, type ExposedModule } from '../../rpc/functions/exposed.ts'
 import { packagePath } from '../../rpc/functions/package-path.ts'
 import { MAX_MODULE_NAME, MAX_PLACED_MODULES, type ModuleName } from './spawn-protocol.ts'
+
+/** The name of every module that greenroom itself serves. A host of the last release finds no such file, and refuses. */
+export const BUILTIN_MODULE_NAME = 'greenroom/built-in'
 
 /**
  * Names a module by package and path, because its absolute path differs between hosts. A module of an unnamed package
@@ -13,6 +16,7 @@ import { MAX_MODULE_NAME, MAX_PLACED_MODULES, type ModuleName } from './spawn-pr
 export function moduleName(module: ExposedModule | string): ModuleName {
   if (typeof module === 'string') return { name: checkModuleName(module), namespace: undefined }
   const { url, namespace } = module
+  if (url === BUILTIN_URL) return { name: BUILTIN_MODULE_NAME, namespace }
   if (!url.startsWith('file:'))
     throw new InvalidArgument(
       `module '${namespace}' is not a file (${url}): other hosts find modules by package and path`,

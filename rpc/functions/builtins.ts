@@ -4,12 +4,12 @@ import type { Need } from '../access/needs.ts'
 import { CHECK_CALL, DRAIN, INVOKE, INVOKE_STREAM, PING } from '../builtins.ts'
 import type { CallKind } from '../wire/protocol.ts'
 import { type Builtin, isBuiltin, type ServedBuiltin } from './define-builtin.ts'
-import { BUILTIN_NAMESPACE, type ExposedFunction } from './exposed.ts'
+import { BUILTIN_NAMESPACE, BUILTIN_URL, type ExposedFunction } from './exposed.ts'
 
 /** Built-in calls and streams that an actor runs for one peer at a time. More throw. @limit Calls */
 export const MAX_BUILTIN_CALLS = 64
 
-const MODULE = { namespace: BUILTIN_NAMESPACE, url: 'greenroom:' } as const
+const MODULE = { namespace: BUILTIN_NAMESPACE, url: BUILTIN_URL } as const
 
 /**
  * The built-in functions of one actor. They are called like any function and under the same limits, but are left out of

@@ -96,6 +96,8 @@ type SentArguments<Fn> = Fn extends (...args: infer Args) => unknown
 
 /** Reserved for the built-in functions. */
 export const BUILTIN_NAMESPACE = 'greenroom'
+/** The `url` of a module that has no file, because greenroom itself serves it. */
+export const BUILTIN_URL = 'greenroom:'
 /** Maximum characters in `namespace#name`. */
 export const MAX_FUNCTION_ID = 512
 
@@ -200,6 +202,16 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
   recordCopy(module, () => install(module, entries))
   install(module, entries)
   return module
+}
+
+/** Declares a module without functions or a file. An actor that lists it takes a part in a feature, such as a shared map. */
+export function exposeBuiltin(namespace: string): ExposedModule {
+  return byNamespace.get(namespace)?.module ?? expose({ url: BUILTIN_URL }, {}, namespace)
+}
+
+/** Whether a module is a file of this program, which another host needs a copy of. */
+export function isOwnFile(module: ExposedModule | string): module is ExposedModule {
+  return typeof module !== 'string' && module.url !== BUILTIN_URL
 }
 
 /** Only own properties are exposed. An instance may be passed for those, so this does not throw. */

@@ -22,6 +22,7 @@ const FIRST_SECTIONS = [
   'Pools',
   'Services',
   'Topics',
+  'Live state',
 ]
 const UNLISTED = ['Option', 'Protocol', 'Internal']
 

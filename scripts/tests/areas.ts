@@ -37,6 +37,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'pool',
       'service',
       'topic',
+      'patterns/live/',
       'patterns/operators',
       'patterns/model/',
       'patterns/program/',
@@ -46,7 +47,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     sources: ['patterns/'],
     words:
-      /openPool|startPool|\bservice\b|\btopic|mapConcurrent|runProcess|(?<!\.)\b(batch|merge|share)\(|('|greenroom )(publish|subscribe|nng)\b/,
+      /openPool|startPool|\bservice\b|\btopic|\bpresence[(<]|sharedMap|mapConcurrent|runProcess|(?<!\.)\b(batch|merge|share)\(|('|greenroom )(publish|subscribe|nng)\b/,
   },
   calls: { tests: ['test/rpc/', 'test/node/'] },
   nursery: { tests: ['test/nursery/', 'test/startup/', 'hosts/placement'] },

@@ -1,5 +1,5 @@
 import { runInNewContext } from 'node:vm'
-import { exportedNamespaces, exposedNamespace, namespacesAt } from '../../rpc/functions/exposed.ts'
+import { BUILTIN_URL, exportedNamespaces, exposedNamespace, namespacesAt } from '../../rpc/functions/exposed.ts'
 import type { BootModule } from '../../nursery/process/boot-message.ts'
 import { missingNamespace } from '../../nursery/process/missing-code.ts'
 
@@ -24,7 +24,7 @@ export async function importModules(
 }
 
 async function importModule({ url, namespace, servesExports }: BootModule): Promise<readonly string[]> {
-  if (namespace !== undefined && exposedNamespace(namespace) !== undefined) return [namespace]
+  if (namespace !== undefined && (url === BUILTIN_URL || exposedNamespace(namespace) !== undefined)) return [namespace]
   const exports = await importFile(url)
   const own = namespace === undefined ? namespacesAt(url) : [namespace]
   const namespaces = servesExports === true ? [...new Set([...own, ...exportedNamespaces(exports)])] : own

@@ -6,6 +6,7 @@ import { type Feature, settingsOf } from '../../../nursery/runtime/feature.ts'
 import { LazyState } from '../../../nursery/runtime/runtime-state.ts'
 import { serveWith } from '../../../rpc/functions/define-builtin.ts'
 import { code, shipsCode } from '../../code/feature.ts'
+import { isOwnFile } from '../../../rpc/functions/exposed.ts'
 import { hosting } from '../feature.ts'
 import { COMPARE_CODE } from './builtins.ts'
 import type { HostCopies } from './host-copies.ts'
@@ -57,7 +58,7 @@ export const staleCode: Feature<StaleCodeFeatureOptions, StaleCodeSettings, Stal
       const { modules } = attempt.spec
       // A shipped actor passes on the very files that it runs.
       const isPassedOn = settingsOf(runtime, code).shipped !== undefined
-      if (chosen === 'allow' || isPassedOn || modules.every((one) => typeof one === 'string')) return undefined
+      if (chosen === 'allow' || isPassedOn || !modules.some(isOwnFile)) return undefined
       return checks.load(runtime).then(async (owner) => await owner.check(attempt, chosen, shipsCode(runtime, modules)))
     },
     // The last release has another default.

@@ -10,6 +10,7 @@ import type { PlacementAttempt } from '../../../nursery/runtime/feature.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { exposedAt, type ExposedModule } from '../../../rpc/functions/exposed.ts'
 import { statOf } from '../../code/scan/resolver.ts'
+import { isOwnFile } from '../../../rpc/functions/exposed.ts'
 import { COMPARE_CODE, type Difference } from './builtins.ts'
 import { OwnCopies, type OwnFile } from './own-copies.ts'
 
@@ -44,7 +45,7 @@ export class OwnerCheck {
    * @throws Error with `'refuse'`, if the host's code differs or cannot be compared
    */
   async check(attempt: PlacementAttempt, policy: 'warn' | 'refuse', isShipped: boolean): Promise<undefined> {
-    const modules = attempt.spec.modules.filter((one) => typeof one !== 'string')
+    const modules = attempt.spec.modules.filter(isOwnFile)
     const why = await this.#whyStale(attempt, modules, isShipped).catch((cause: unknown) => {
       // Shipping has read the same files, and has other limits.
       if (isShipped) return undefined
