@@ -1,3 +1,4 @@
+import { showBytes } from '../node/actor/show-bytes.ts'
 import * as v from '../node/input/shapes.ts'
 
 /** An actor's part of a `sharded` kind. `moves` and `losses` count shards, from the actor's start. */
@@ -57,4 +58,15 @@ const STATS = v.list(
 /** Reads them from a peer's vitals. Empty if it has none, or if they have another shape. */
 export function readLiveStats({ live }: { readonly live?: unknown }): readonly LiveStats[] {
   return v.tryRead(STATS, live) ?? []
+}
+
+/** A row in words. The label has the user's name for it, which is not escaped. */
+export function showLiveStats(stats: LiveStats): [label: string, figures: string] {
+  const label = `${stats.type} ${stats.name}`
+  if (stats.type !== 'keys') return [label, `entries ${stats.entries} (${showBytes(stats.bytes)})`]
+  const { shards, openKeys, closedKeys, bytes, moves, losses } = stats
+  return [
+    label,
+    `shards ${shards}, open ${openKeys}, closed ${closedKeys} (${showBytes(bytes)}), moves ${moves}, losses ${losses}`,
+  ]
 }

@@ -1,6 +1,7 @@
 import type { CallStats } from '../node/actor/actor-stats.ts'
 import { type DeployStats, INSTANCE_STATES, readDeployStats } from './deploy-stats.ts'
 import type { EntityStats, QueueFigures } from './entity-stats.ts'
+import { type LiveStats, readLiveStats } from './live-stats.ts'
 import type { PatternStats } from './pattern-stats.ts'
 import { readEntities } from './read-entities.ts'
 import type { ActorReading, ActorTotals } from './reading.ts'
@@ -194,6 +195,16 @@ export const METRICS: readonly Metric[] = [
     'Messages of a topic',
     figures('topic', ['published', 'delivered', 'lost'], 'what'),
   ),
+  gauge('greenroom.sharded.shards', '{shard}', 'Shards that this actor owns', live('keys', 'shards')),
+  gauge('greenroom.sharded.keys.open', '{key}', 'Open keys of those shards', live('keys', 'openKeys')),
+  gauge('greenroom.sharded.keys.closed', '{key}', 'Closed keys whose state is kept', live('keys', 'closedKeys')),
+  gauge('greenroom.sharded.size', 'By', 'The state of the closed keys', live('keys', 'bytes')),
+  counter('greenroom.sharded.moves', '{shard}', 'Shards that came with their state', live('keys', 'moves')),
+  counter('greenroom.sharded.losses', '{shard}', 'Shards that came without their state', live('keys', 'losses')),
+  gauge('greenroom.presence.entries', '{entry}', 'Entries that this actor has added', live('presence', 'entries')),
+  gauge('greenroom.presence.size', 'By', 'Keys and values that this actor has added', live('presence', 'bytes')),
+  gauge('greenroom.map.entries', '{entry}', 'Entries of a map that this actor keeps', live('map', 'entries')),
+  gauge('greenroom.map.size', 'By', 'Keys and values of a map that this actor keeps', live('map', 'bytes')),
   counter(
     'greenroom.entity.calls',
     '{call}',
@@ -415,6 +426,17 @@ function figures<Kind extends PatternStats['kind']>(
           return [Number(one[field]), labels] as const
         }),
       )
+}
+
+/** Reads a figure of each sharded kind, presence or map. */
+function live<Type extends LiveStats['type']>(
+  type: Type,
+  field: keyof Extract<LiveStats, { type: Type }>,
+): Metric['read'] {
+  return (reading) =>
+    readLiveStats(reading)
+      .filter((one): one is Extract<LiveStats, { type: Type }> => one.type === type)
+      .map((one) => [Number(one[field]), { [type === 'keys' ? 'kind' : type]: one.name }])
 }
 
 /** Reads series of each kind of entity that an actor serves. */

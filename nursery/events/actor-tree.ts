@@ -1,6 +1,7 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { OptionType } from '../../node/input/read-options.ts'
+import type { LiveStats } from '../../telemetry/live-stats.ts'
 import type { RestartRecord } from './restart-record.ts'
 import type { StartMethod } from './start-method.ts'
 
@@ -32,6 +33,8 @@ export interface ActorTree extends ActorRef {
   readonly waits: readonly PendingWait[]
   /** Incoming calls in progress: at most 50, oldest first. */
   readonly serves: readonly ServedCall[]
+  /** Its sharded kinds, presences and shared maps. Absent if there are none. */
+  readonly live?: readonly LiveStats[]
   /** Open nurseries: at most 50, outermost first. */
   readonly nurseries: readonly NurseryTree[]
   /** Number of entries omitted from `waits`, `serves` and `nurseries`. */

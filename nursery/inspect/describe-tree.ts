@@ -7,6 +7,7 @@ import { ask, isBuiltin } from '../../rpc/functions/define-builtin.ts'
 import { TREE } from '../events/builtins.ts'
 import { Portal } from '../../rpc/caller/portal.ts'
 import { type ActorRuntime, currentRuntime, type LiveNursery } from '../runtime/actor-runtime.ts'
+import { fromFeatures } from '../runtime/feature.ts'
 import {
   type ActorTree,
   type ChildTree,
@@ -109,6 +110,7 @@ export async function describeActor(runtime: ActorRuntime, bounds: TreeBounds): 
     cancelled: cancelOf(scope.reason),
     waits: shownWaits,
     serves: shownServes,
+    ...fromFeatures(runtime, (feature) => feature.tree?.(runtime)),
     nurseries: await describeNurseries(nurseries.slice(0, MAX_TREE_ENTRIES), { ...bounds, entries: room }),
     leftOut:
       waits.length -

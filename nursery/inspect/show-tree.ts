@@ -1,6 +1,7 @@
 import { showCalled } from '../../node/actor/show-key.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { ActorTree, ChildTree, EndedChild, NurseryTree } from '../events/actor-tree.ts'
+import { readLiveStats, showLiveStats } from '../../telemetry/live-stats.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 
 /** A line of the tree, with its children. */
@@ -28,6 +29,7 @@ export function showTree(tree: ActorTree): string {
 function actorBranches(tree: ActorTree): Branch[] {
   const { waits, serves, nurseries, leftOut } = tree
   return [
+    ...readLiveStats(tree).map((stats) => leaf(oneLine(showLiveStats(stats).join(': ')))),
     ...waits.map(({ what, since }) => leaf(`is ${oneLine(what)} (${age(tree, since)})`)),
     ...serves.map(({ caller, since, ...call }) =>
       leaf(`runs ${oneLine(showCalled(call))} for ${oneLine(caller.name) || showId(caller.id)} (${age(tree, since)})`),

@@ -85,6 +85,8 @@ export interface Feature<
   readonly builtins?: readonly ServedBuiltin<ActorRuntime>[]
   /** The fields that it adds to the actor's vitals. They are polled often, so it must answer quickly. */
   vitals?(runtime: ActorRuntime): Promise<object> | undefined
+  /** The fields that it adds to the actor's tree. */
+  tree?(runtime: ActorRuntime): object | undefined
   /** Why `/readyz` must fail although the root has joined; undefined if it need not. */
   whyNotServing?(runtime: ActorRuntime): Promise<string | undefined> | undefined
   /** Runs before the actor's libp2p node starts. Returns hooks if the feature takes part in this actor's life. */

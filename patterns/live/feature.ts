@@ -23,6 +23,10 @@ export const liveState: Feature = {
     }),
   ],
   start: () => ({ afterSync: keepMaps, afterJoin: async (runtime) => await localStates.of(runtime)?.untilCopied() }),
+  tree(runtime) {
+    const live = liveStatsOf(runtime)
+    return live && { live }
+  },
   vitals(runtime) {
     const live = liveStatsOf(runtime)
     return live && Promise.resolve({ live })
