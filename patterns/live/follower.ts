@@ -211,8 +211,11 @@ export class Follower {
     this.#review()
   }
 
+  /** A keeper passes rows on, so it also guards a right that it merely holds. */
   #distrust({ record }: Source): NotGranted | undefined {
-    return grantsOfActor(this.#runtime).check(record.peerId, `publish ${this.#options.name}`)
+    const { name, role } = this.#options
+    const grants = grantsOfActor(this.#runtime)
+    return grants.isRequired || role === 'keeper' ? grants.check(record.peerId, `publish ${name}`) : undefined
   }
 
   async #follow(source: Source): Promise<void> {
@@ -224,7 +227,10 @@ export class Follower {
       source.feed = undefined
       source.failure = error
       source.isDue = false
-      if (source.isDistrusted === true || refusalIn(error) !== undefined) this.#options.forget?.(source)
+      const isRefused = refusalIn(error) !== undefined
+      // A keeper without rights here must not stop this one by refusing it.
+      if (isRefused && this.#options.role === 'keeper') source.isDistrusted = this.#distrust(source) !== undefined
+      if (isRefused || source.isDistrusted === true) this.#options.forget?.(source)
       this.#changed()
       throw error
     }

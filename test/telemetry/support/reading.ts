@@ -73,6 +73,11 @@ export function readingOf(name: string, calls: Readonly<Record<string, number>>)
         { kind: 'topic', name: 'prices', subscribers: 2, queued: 8, published: 10, delivered: 20, lost: 9 },
       ],
     },
+    live: [
+      { type: 'keys', name: 'rooms', shards: 64, openKeys: 3, closedKeys: 2, bytes: 20, moves: 1, losses: 0 },
+      { type: 'presence', name: 'online', entries: 2, bytes: 30 },
+      { type: 'map', name: 'flags', entries: 1, bytes: 5 },
+    ],
     deploy: {
       disk: { freeBytes: 5, totalBytes: 10 },
       isPackageReplaced: false,
