@@ -6,6 +6,7 @@ import { beginWait, endWait, withNamedWait } from '../../node/scopes/waits.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
 import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
+import type { BootModule } from '../process/boot-message.ts'
 import { ActorProcess, type ProcessEvents } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { MAX_DEPTH } from '../process/orphan-guard.ts'
@@ -154,8 +155,12 @@ function requestFrom(runtime: ActorRuntime, spec: ActorSpec): BootRequest {
   }
 }
 
-function requireExposed(module: ExposedModule | string): ExposedModule {
-  if (typeof module !== 'string') return module
+/** Leaves out a handle's methods, which cannot be sent to a thread. */
+function requireExposed(module: ExposedModule | string): BootModule {
+  if (typeof module !== 'string') {
+    const { namespace, url, servesExports = false }: BootModule = module
+    return { namespace, url, servesExports }
+  }
   throw new InvalidArgument(
     `module '${module}' is a string, which works only with the 'on' option: pass the module returned by expose()`,
   )

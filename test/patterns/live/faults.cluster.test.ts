@@ -140,3 +140,35 @@ test.skipIf(whyNoNetwork() !== undefined).for(fixedSeeds(1))(
     expect(await play.stop()).toEqual([0, 0, 0, 0])
   },
 )
+
+test.skipIf(whyNoNetwork() !== undefined)(
+  'a root reads nothing before it has met its mesh, and then shares with one that only a relay reaches (needs root)',
+  { timeout: deadline(90_000) },
+  async ({ skip }) => {
+    using machines = meshHosts(3, skip)
+    const { network, hosts } = machines
+    const hub = `${hosts[0]!.address}:4001`
+    const start = async (at: number, options: Parameters<typeof startServer>[0]): Promise<Server> =>
+      await startServer(
+        { mesh: 'hosts', name: `h${at}`, profile: 'lan', ...options },
+        { command: hosts[at]!.command, env: machines.env(hosts[at]!) },
+      )
+    const relay = await start(0, { keeps: false, listen: [hub] })
+    const early = await start(1, { keeps: true, join: [hub] })
+    await early.ask('add', 'ada')
+    expect(await early.ask('set', 'beta', 1)).toEqual({})
+    network.split([hosts[2]!], hosts.slice(0, 2))
+    const late = await start(2, { keeps: true, join: [hub] })
+    const first = late.ask('read')
+    await late.ask('add', 'bob')
+    network.heal()
+    network.split([hosts[2]!], [hosts[1]!])
+    expect(await first).toEqual({ result: { flags: ['beta=1'], online: ['ada=1', 'bob=1'] } })
+    expect(await late.ask('delete', 'beta')).toEqual({})
+    await expect.poll(() => early.ask('read'), AGREEING).toEqual({ result: { flags: [], online: ['ada=1', 'bob=1'] } })
+    for (const { program } of [late, early, relay]) {
+      program.endInput()
+      await program.waitForExit(20_000)
+    }
+  },
+)
