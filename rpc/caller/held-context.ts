@@ -115,6 +115,7 @@ export class HeldContext {
 
   async #send(value: unknown): Promise<void> {
     if (this.#hasReturned) throw functionEndedError(this.#usage.what)
+    if (this.#failed.cancelled) await this.#outcome()
     await this.#messages.send(value)
   }
 

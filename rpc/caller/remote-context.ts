@@ -131,7 +131,7 @@ async function startContext(
   result.then(
     async () => {
       // The callee has stopped reading. Items that it sent remain readable.
-      channel.end()
+      channel.stopSending()
       // STARTED and the outcome use different streams. Only the end of the data stream proves that STARTED was not
       // sent.
       await over.promise
@@ -139,7 +139,10 @@ async function startContext(
     },
     async (error: Error) => {
       // Deliver earlier items before the function's error. Do not wait after a cancel or a death.
-      if (!scope.cancelled && !(error instanceof ActorDied || error instanceof Cancelled)) await over.promise
+      if (!scope.cancelled && !(error instanceof ActorDied || error instanceof Cancelled)) {
+        channel.stopSending()
+        await over.promise
+      }
       started.reject(error)
       channel.abort(error)
     },

@@ -76,6 +76,8 @@ export class Channel implements CountedStream, FrameHandler {
   #closed = false
   /** Whether this side has called {@link close}. */
   #left = false
+  /** Whether sends were given up. No END can follow a part of an item, so the channel closes without one. */
+  #hasGivenUp = false
   #helloReceived = false
 
   /**
@@ -195,6 +197,17 @@ export class Channel implements CountedStream, FrameHandler {
     this.#end(() => (failed ? [END, this.#sender.sent, true] : [END, this.#sender.sent]))
   }
 
+  /** Like {@link end} for a peer that reads no more. Waiting sends fail, and the peer's items still arrive. */
+  stopSending(): void {
+    if (!this.#sender.isBusy) return this.end()
+    this.#hasGivenUp = true
+    this.#sendEnded = true
+    this.#endSent = true
+    this.#link?.withdraw(this.#gate)
+    this.#sender.close()
+    this.#closeWhenDone()
+  }
+
   /** Ends the sending side with an error, which remote readers throw. */
   break(failure: EncodedFailure): void {
     this.#end(() => [BROKEN, failure, this.#sender.sent])
@@ -245,7 +258,7 @@ export class Channel implements CountedStream, FrameHandler {
   /** @throws the error that has closed the channel */
   assertOpen(): void {
     if (this.#failure !== undefined) throw this.#failure
-    if (this.#closed) throw new ProtocolError('the other side has left the stream')
+    if (this.#closed || this.#hasGivenUp) throw new ProtocolError('the other side has left the stream')
   }
 
   /** Queues the frames that carry values, without decoding them. */
@@ -324,7 +337,7 @@ export class Channel implements CountedStream, FrameHandler {
   #closeWhenDone(): void {
     if (!this.#endSent || !this.#receiver.ended) return
     // The last bytes count as in flight until their PONG, which comes before the peer closes its side.
-    if (this.#link?.awaitsPong(this.#gate) !== true) this.#frames.close(true)
+    if (this.#link?.awaitsPong(this.#gate) !== true) this.#frames.close(!this.#hasGivenUp)
   }
 
   onClose(cause: Error | undefined): void {

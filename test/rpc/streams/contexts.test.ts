@@ -10,7 +10,9 @@ import {
   choir,
   contextThatHangs,
   doubler,
+  endsAtGate,
   events,
+  gate,
   neverStarts,
   neverStartsAndHangs,
   raisesAfterStart,
@@ -195,6 +197,25 @@ describe('after the end', () => {
     await context.result()
     const sending = (async () => await (context.stream() as { send(value: unknown): Promise<void> }).send(1))()
     await expect(sending).rejects.toMatchObject({ code: 'STREAM_CLOSED' })
+  })
+
+  test.each([
+    { fails: false, size: 1, error: { code: 'STREAM_CLOSED' } },
+    { fails: false, size: 3_000_000, error: { code: 'STREAM_CLOSED' } },
+    { fails: true, size: 1, error: { cause: expect.any(SoldOut) } },
+    { fails: true, size: 3_000_000, error: { cause: expect.any(SoldOut) } },
+  ])('a half-sent item fails, and the items of the function stay: fails $fails, size $size', async (one) => {
+    await using context = await a.portalTo(b).openContext(endsAtGate, one.fails, one.size)
+    const stream = context.stream()
+    const large = 'x'.repeat(3_000_000)
+    const sends = Promise.allSettled([stream.send(large), stream.send('behind it')])
+    gate.resolve()
+    expect(await within('the sends', sends)).toMatchObject([{ reason: one.error }, { reason: one.error }])
+    await expect(within('a later send', stream.send(large))).rejects.toMatchObject(one.error)
+    expect((await stream.next()).value).toBe('first')
+    expect((await stream.next()).value).toHaveLength(one.size)
+    expect(await stream.next().catch((error: unknown) => error)).toMatchObject(one.fails ? one.error : { done: true })
+    await eventually('no stream is open', () => [a, b].every(({ rpc }) => rpc.stats(true).streams.open === 0))
   })
 
   test('sending after end() is an error', async () => {
