@@ -14,6 +14,8 @@ const PINGS_PER_LIMIT = 6
 const MIN_PING_BYTES = 32 * 1024
 /** Unanswered PINGs of new streams. Each stream that ends scans them. */
 const MAX_FIRST_PINGS = 64
+/** Bytes in flight beyond the limit at which all turns end. One stream's last item never reaches it. @limit Internal */
+const MAX_OVERDRAFT_BYTES = 4 * PIECE_BYTES
 /** 250 Mbit/s. On a slower link, larger writes save little CPU time, and their bursts widen the receiver's window. */
 const FAST_BYTES_PER_MS = 250 * 125
 
@@ -88,6 +90,12 @@ export class FlowLink {
 
   get isFull(): boolean {
     return this.#waiting.size > 0
+  }
+
+  /** Whether many streams have used their turns at once. Calls and cancels would wait behind any further data. */
+  get isOverdrawn(): boolean {
+    const overdraft = this.#sent - this.#acknowledged - MAX_OVERDRAFT_BYTES
+    return overdraft > 0 && overdraft > this.#estimate.limit(false)
   }
 
   /** The round trip that the peer aims at under load, or 0 if it is unknown. */

@@ -45,6 +45,7 @@ export class SendGate implements LinkUser {
     const link = this.#link
     if (link?.negotiated !== true) return creditBytes > (this.besideCalls() ? this.#unusedBytes : 0)
     if (creditBytes <= 0 || this.#frames.closed) return false
+    if (link.isOverdrawn) this.endTurn()
     if (this.#turnBytes <= 0 && link.admit(this)) this.#turnBytes = TURN_BYTES
     return this.#turnBytes > 0
   }
