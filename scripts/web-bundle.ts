@@ -13,7 +13,6 @@ const shim = (name: string): string => join(root, 'web', 'shims', `${name}.ts`)
 
 const REPLACED = new Map([
   ['node:async_hooks', shim('async-hooks')],
-  ['node:buffer', shim('absent')],
   ['node:crypto', shim('crypto')],
   ['node:stream', shim('absent')],
   ['node:timers/promises', shim('timers')],
@@ -33,6 +32,7 @@ const REPLACED = new Map([
   [join(root, 'rpc/access/loans.ts'), shim('absent')],
   [join(root, 'rpc/access/users.ts'), shim('absent')],
   [join(root, 'rpc/codec/compile-shape.ts'), shim('absent')],
+  [join(root, 'rpc/codec/read-text.ts'), shim('read-text')],
   [join(root, 'rpc/codec/record-walks.ts'), shim('absent')],
   [join(root, 'rpc/stats/stats.ts'), shim('stats')],
   [join(root, 'rpc/streams/destroyable.ts'), shim('absent')],

@@ -98,10 +98,5 @@ export function heapRoom(): number {
   return 0
 }
 
-/** Only an estimate of memory asks, for which this is the safe answer. */
-export function isAscii(): boolean {
-  return false
-}
-
 /** Only a lane to a member refuses an old release. */
 export function releaseTooOld(): void {}
