@@ -325,8 +325,9 @@ export class ServedLane {
     if (peerAuth.sameTree) return
     peerAuth.verify(proof)
     const waits = this.#dispatcher.guests === undefined
-    if (peerAuth.sameTree) this.#frames.sendSoon([KINSHIP_BACK, 0, peerAuth.proof, waits, true])
-    else if (!this.#hasAnsweredKinship) this.#frames.sendSoon([KINSHIP_BACK, 0, null, waits, true])
+    const offers = [waits, true, this.#wire.link !== undefined]
+    if (peerAuth.sameTree) this.#frames.sendSoon([KINSHIP_BACK, 0, peerAuth.proof, ...offers])
+    else if (!this.#hasAnsweredKinship) this.#frames.sendSoon([KINSHIP_BACK, 0, null, ...offers])
     this.#hasAnsweredKinship = true
   }
 

@@ -54,9 +54,12 @@ export class FlowLink {
   readonly laneWindow: LaneWindow | undefined
   /** Whether the peer knows PINGs and growing windows. Until it says so, the link limits nothing. */
   negotiated = false
+  /** Whether the peer has announced that. A burst of new streams is then limited before its first PING arrives. */
+  willAdapt = false
   readonly #estimate: LinkEstimate
   readonly #waiting = new Set<LinkUser>()
   #pings: Ping[] = []
+  #sentEarly = 0
   #sent = 0
   #pinged = 0
   #acknowledged = 0
@@ -122,6 +125,8 @@ export class FlowLink {
     if (!this.negotiated) {
       // The first probe will queue behind these bytes, so the second follows at once.
       this.#probeEveryMs = 0
+      this.#sentEarly += bytes
+      this.negotiated = this.willAdapt && this.#sentEarly > MAX_OVERDRAFT_BYTES
       return
     }
     this.#sent += bytes

@@ -132,6 +132,7 @@ export type LaneReply =
       readonly proof: unknown
       readonly waits: boolean
       readonly shares: boolean
+      readonly adapts: boolean
     }
   | { readonly type: typeof REFUSAL; readonly id: number; readonly why: string }
 
@@ -194,7 +195,7 @@ export function parseRequest(frame: unknown): LaneRequest {
 
 /** @throws ProtocolError if the frame is not a valid lane reply */
 export function parseReply(frame: unknown): LaneReply {
-  const [type, id, a, b, c] = fields(frame)
+  const [type, id, a, b, c, d] = fields(frame)
   if (!isCount(id)) throw new ProtocolError('a lane frame has no request id')
   if (type === RESULT) return { type, id, value: a }
   if (type === LARGE_OUTCOME) return { type, id }
@@ -203,7 +204,7 @@ export function parseReply(frame: unknown): LaneReply {
     return { type: STOPPING, id, lastId: a, unstarted: b }
   if (type === FAILURE)
     return { type, id, failure: a as EncodedFailure, source: isCount(b) ? b : undefined, refused: c === true }
-  if (type === KINSHIP_BACK) return { type, id, proof: a, waits: b === true, shares: c === true }
+  if (type === KINSHIP_BACK) return { type, id, proof: a, waits: b === true, shares: c === true, adapts: d === true }
   if (type === REFUSAL) return { type, id, why: readText(a) }
   throw new ProtocolError(`lane replies of type ${showType(type)} are unknown to this version`)
 }

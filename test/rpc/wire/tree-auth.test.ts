@@ -211,7 +211,7 @@ describe('between actors', () => {
       lane.send([CALL, i + 1, 'stage#raise', ['range'], 0, 'value'])
     }
     await eventually('all calls are answered', () => replies.length === 1 + proofs.length)
-    expect(replies[0]).toEqual([KINSHIP_BACK, 0, null, true, true])
+    expect(replies[0]).toEqual([KINSHIP_BACK, 0, null, true, true, true])
     for (const [type, , failure] of replies.slice(1)) {
       expect(type).toBe(FAILURE)
       expect(JSON.stringify(failure)).not.toContain(RAISED_HERE)
