@@ -42,7 +42,7 @@ export class ReceiveWindow {
   readonly #grant: (items: number, bytes: number) => void
   readonly #reclaim: () => void
   #lease: Lease | undefined
-  readonly #initial: WindowSize
+  readonly initial: WindowSize
   #items: number
   #bytes: number
   /** Consumed, but not yet returned as credit. */
@@ -63,7 +63,7 @@ export class ReceiveWindow {
     reclaim: () => void,
     initial: WindowSize = WIDE_WINDOW,
   ) {
-    this.#initial = initial
+    this.initial = initial
     this.#items = initial.items
     this.#bytes = initial.bytes
     this.#link = link
@@ -100,8 +100,8 @@ export class ReceiveWindow {
   /** Shrinks the window by credit that the sender gave up. @throws ProtocolError if it never had that much to spare */
   onReturn(items: number, bytes: number): void {
     if (
-      this.#items - items < this.#initial.items ||
-      this.#bytes - bytes < this.#initial.bytes ||
+      this.#items - items < this.initial.items ||
+      this.#bytes - bytes < this.initial.bytes ||
       !this.covers(items, bytes)
     )
       throw new ProtocolError('more credits were returned than the window has grown by')
@@ -143,7 +143,7 @@ export class ReceiveWindow {
       this.#lease ??= { bytes: 0, reclaim: () => this.#reclaimIfIdle() }
       this.#measure(link.peerTargetMs)
       const largest = link.isLocal ? MAX_LOCAL_WINDOW_BYTES : MAX_WINDOW_BYTES
-      const initial = this.#initial
+      const initial = this.initial
       const most = Math.min(largest, initial.bytes + link.budget.allowance(this.#lease))
       const items = Math.min(2 * this.#recentItems, most / ITEM_BYTES, link.isLocal ? WINDOW_ITEMS : Infinity)
       const bytes = Math.min(Math.max(2 * this.#recentBytes, expected), most)
@@ -171,6 +171,6 @@ export class ReceiveWindow {
   }
 
   #growthOf(items: number, bytes: number): number {
-    return Math.max(0, Math.max(items * ITEM_BYTES, bytes) - this.#initial.bytes)
+    return Math.max(0, Math.max(items * ITEM_BYTES, bytes) - this.initial.bytes)
   }
 }

@@ -6,15 +6,7 @@ import { type HeapAccount, HeapMeter } from '../codec/heap-budget.ts'
 import { EncodedFrames } from './encoded-frames.ts'
 import { ItemBuffer } from './item-buffer.ts'
 import { type ReceiveWindow, WINDOW_ITEMS } from '../flow/receive-window.ts'
-import {
-  BROKEN,
-  ITEM,
-  ITEMS,
-  MAX_PIECE_BYTES,
-  MAX_VALUE_BYTES,
-  parseStreamFrame,
-  PIECE_BYTES,
-} from '../wire/protocol.ts'
+import { BROKEN, ITEM, ITEMS, MAX_VALUE_BYTES, parseStreamFrame, PIECE_BYTES } from '../wire/protocol.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
 import { streamWaitQueue } from '../../node/async/wait-queue.ts'
 
@@ -146,8 +138,9 @@ export class ItemReceiver {
 
   /** @param total the item's size, sent with the first piece @throws ProtocolError if the sizes do not match */
   onPiece(piece: Uint8Array, total: number | undefined, bytes: number): void {
+    const overdraft = this.#window.initial.bytes
     if (this.#assembly === undefined) {
-      if (total === undefined || total <= MAX_PIECE_BYTES || total > MAX_VALUE_BYTES)
+      if (total === undefined || total <= overdraft || total > MAX_VALUE_BYTES)
         throw new ProtocolError(`an item in pieces has ${total ?? 'an unknown number of'} bytes`)
       this.#admit(1, bytes)
       this.#assembly = { total, pieces: [], whole: undefined, received: 0, cost: 0, release: undefined }
@@ -157,7 +150,7 @@ export class ItemReceiver {
     }
     const assembly = this.#assembly
     const due = Math.min(PIECE_BYTES, assembly.total - assembly.received)
-    if (piece.byteLength !== due)
+    if (piece.byteLength > due || piece.byteLength < Math.min(due, overdraft))
       throw new ProtocolError(`received a piece of ${piece.byteLength} bytes, expected ${due}`)
     if (assembly.whole === undefined) {
       assembly.pieces.push(piece)

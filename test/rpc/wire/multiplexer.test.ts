@@ -1,4 +1,6 @@
+import { randomBytes } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { Cancelled } from '../../../node/errors/errors.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
@@ -7,7 +9,8 @@ import { NARROW_WINDOW, WINDOW_ITEMS } from '../../../rpc/flow/receive-window.ts
 import { Stats } from '../../../rpc/stats/stats.ts'
 import { Channel } from '../../../rpc/streams/channel.ts'
 import { FrameReader } from '../../../rpc/wire/frame-reader.ts'
-import { MAX_WIDE_CHANNELS } from '../../../rpc/wire/multiplexer.ts'
+import { FrameStream } from '../../../rpc/wire/frame-stream.ts'
+import { MAX_WIDE_CHANNELS, Multiplexer } from '../../../rpc/wire/multiplexer.ts'
 import { CANCEL, CHUNK, END, ITEM, LANE_PROTOCOL, RESULT, STREAM_PROTOCOL } from '../../../rpc/wire/protocol.ts'
 import { TreeAuth } from '../../../rpc/wire/tree-auth.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -15,7 +18,7 @@ import { type InProcessActor, type InProcessMesh, meshInProcess } from '../../su
 import { framed } from '../fixtures/frames.ts'
 import { randomSource } from '../fixtures/random.ts'
 import { RecordingWire } from '../fixtures/recording-wire.ts'
-import { add, count, doubler, flood, once, resetStage, stage } from '../fixtures/stage.ts'
+import { add, count, doubler, flood, once, repeat, resetStage, stage } from '../fixtures/stage.ts'
 
 describe('between actors', () => {
   let mesh: InProcessMesh
@@ -60,6 +63,31 @@ describe('between actors', () => {
     expect(await portal.run(add, 1, 2)).toBe(3)
     expect(unread()).toEqual(full)
 
+    await Promise.all([...idle, ...stuck].map(async (stream) => await stream.return()))
+    await untilNoneIsOpen()
+  })
+
+  test('stuck readers of narrow channels hold only a part of a large item, and can still read it', async () => {
+    const portal = a.portalTo(b)
+    const idle = Array.from({ length: MAX_WIDE_CHANNELS }, () => portal.run(once))
+    await Promise.all(idle.map(async (stream) => await stream.next()))
+    const received = () => a.rpc.stats(true).bytes.received
+    const before = received()
+    const sizes = [4_000, 8_190, 9_000, 100_000, 300_000]
+    const stuck = sizes.map((size) => portal.run(flood, size))
+    const spent = () => b.rpc.openStreams().filter(({ credit }) => credit.bytes === 0)
+    await eventually('their windows are full', () => spent().length === sizes.length)
+    expect(await Array.fromAsync(portal.run(count, 100))).toHaveLength(100)
+    expect(received() - before).toBeLessThan(sizes.length * 2.1 * NARROW_WINDOW.bytes)
+
+    for (const [index, stream] of stuck.entries())
+      for (let i = 0; i < 5; i++) expect((await stream.next()).value).toBe('x'.repeat(sizes[index]!))
+    await using context = await portal.openContext(repeat)
+    for (const bytes of sizes.flatMap((size) => [randomBytes(size), new Uint8Array(randomBytes(size))])) {
+      await context.stream().send(bytes)
+      expect(isDeepStrictEqual((await context.stream().next()).value, bytes)).toBe(true)
+    }
+    await context[Symbol.asyncDispose]()
     await Promise.all([...idle, ...stuck].map(async (stream) => await stream.return()))
     await untilNoneIsOpen()
   })
@@ -138,6 +166,25 @@ describe('on one lane', () => {
     const chunks = contexts.map(({ call }) => [CHUNK, call.id])
     expect(sent().slice(before)).toEqual(chunks.toSpliced(1, 0, [CANCEL, 20]))
     lane.close()
+  })
+
+  test('a finished channel frees its wide window once, even while its last bytes wait', async () => {
+    const wire = new RecordingWire()
+    const frames = new FrameStream(wire, { onFrame() {}, onClose() {} })
+    const channels = new Multiplexer(wire, frames)
+    const [first] = Array.from({ length: MAX_WIDE_CHANNELS }, (_, id) => channels.open(id, false))
+    wire.accepts = false
+    frames.send([RESULT, 0, undefined])
+    frames.flush()
+    first!.send(framed([END, 0]))
+    first!.close(true)
+    expect(channels.size).toBe(MAX_WIDE_CHANNELS)
+    expect(channels.open(MAX_WIDE_CHANNELS, false).isNarrow).toBe(false)
+
+    wire.onDrain!()
+    await eventually('its last bytes have left', () => channels.size === MAX_WIDE_CHANNELS)
+    expect(channels.open(MAX_WIDE_CHANNELS + 1).isNarrow).toBe(true)
+    frames.close()
   })
 
   test('a lane that is replaced stays open for the items that a reply has passed', async () => {
