@@ -1,11 +1,12 @@
 // The order of a page's calls, what its watches show of them, and how they wait.
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
+import { MAX_UNCLAIMED_STREAMS } from '../../../rpc/streams/stream-arrivals.ts'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
-import { joinMesh, type WebMesh } from '../../../web/index.ts'
+import { joinMesh, named, type WebMesh } from '../../../web/index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { gate, notes } from './fixtures/notes.ts'
-import { desk, hanging } from './fixtures/rooms.ts'
+import { desk, hanging, type whoTalks } from './fixtures/rooms.ts'
 import { openLink } from './link.ts'
 import { CAN, collect, openService, patiently, userOf } from './support.ts'
 
@@ -146,6 +147,19 @@ test('calls above maxCalls wait their turn, and a flood is refused at once at no
   hanging.clear()
   await Promise.all(held)
   expect((await Promise.all(flood)).slice(0, 2_048)).toEqual(range(2_048))
+})
+
+test('a burst of contexts waits its turn like calls', async () => {
+  const authenticate = (request: Parameters<typeof userOf>[0]) => ({ user: userOf(request)!, can: CAN })
+  await using service = await openService(mesh, { authenticate, maxCalls: 2 })
+  using ada = await service.join('ada')
+  const talk = async (): Promise<unknown> => {
+    await using context = await ada.portal('north').openContext(named<typeof whoTalks>('desk#whoTalks'))
+    return context.started
+  }
+  // This is more than the libp2p streams that one user may have.
+  const burst = range(2 * MAX_UNCLAIMED_STREAMS)
+  expect(await Promise.all(burst.map(talk))).toEqual(burst.map(() => 'ada'))
 })
 
 test('a waiting call that is cancelled, or whose page leaves, gives up its place', async () => {

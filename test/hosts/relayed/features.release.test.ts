@@ -21,6 +21,8 @@ describe.skipIf(reason !== undefined)(
       const expected = {
         call: 'till',
         stream: 500,
+        shortStreams: 200,
+        context: '1,300000,2',
         value: 5_000_000,
         service: 'till',
         broadcast: 'fulfilled',
