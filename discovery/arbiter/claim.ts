@@ -75,6 +75,10 @@ export interface Claim extends AsyncDisposable {
 
 let lastId = 0
 
+export function newClaimId(): number {
+  return ++lastId
+}
+
 /**
  * Acquires a mesh-wide lock on a name, waiting while another actor holds it. A cancel point.
  *
@@ -116,13 +120,14 @@ export async function acquire(
   const discovery = memberDiscovery()
   const scope = currentScope()
   scope.throwIfCancelled()
-  if (discovery.state.claims.own.size >= MAX_CLAIMS_PER_ACTOR) {
+  const own = [...discovery.state.claims.own.values()].filter(({ set }) => set === undefined)
+  if (own.length >= MAX_CLAIMS_PER_ACTOR) {
     throw new LimitExceeded(
       'MAX_CLAIMS_PER_ACTOR',
       `this actor holds or waits for ${MAX_CLAIMS_PER_ACTOR} names: release some before it claims '${name}'`,
     )
   }
-  const held = new HeldName(discovery, ++lastId, name, wait, replicas)
+  const held = new HeldName(discovery, newClaimId(), name, wait, replicas)
   const waiting = beginWait(`waiting for the name '${name}'`)
   const unlink = scope.onCancel((reason) => held.giveUp(reason))
   const unwatch = watchSilence(discovery, (silence) => held.onSilence(silence))
@@ -246,7 +251,7 @@ class HeldName implements Claim {
           this.#granted.reject(new NameTaken(this.name, this.#actor(event.holder)))
         return
       case 'claimRefused':
-        if (event.id === this.#id) this.#granted.reject(refusal(this.name, event.limit))
+        if (event.id === this.#id) this.#granted.reject(claimRefusal(this.name, event.limit))
         return
       case 'claimLost':
         if (event.id !== this.#id) return
@@ -290,7 +295,7 @@ function checkClaimName(name: string): void {
   throw new InvalidArgument(`a claimed name must be a string of 1 to ${MAX_CLAIM_NAME_BYTES} bytes, got ${shown}`)
 }
 
-function refusal(name: string, limit: ClaimLimit): LimitExceeded {
+export function claimRefusal(name: string, limit: ClaimLimit): LimitExceeded {
   return limit === 'claims'
     ? new LimitExceeded('MAX_CLAIMS', `the mesh holds or waits for ${MAX_CLAIMS} names: '${name}' is one too many`)
     : new LimitExceeded('MAX_CLAIMS_WAITING', `${MAX_CLAIMS_WAITING} claims wait for the name '${name}' already`)

@@ -160,6 +160,9 @@ function dispatch(step: Step, input: Exclude<Input, { type: 'start' }>): void {
     case 'claim':
       claims.onClaim(step, input.id, input.name, input.replicas)
       return
+    case 'claimSet':
+      claims.onClaimSet(step, input.set, input.names)
+      return
     case 'unclaim':
       claims.onUnclaim(step, input.ids)
       return

@@ -7,6 +7,7 @@ import { holderOf } from '../core/state/machines.ts'
 import { seatsOf } from '../core/state/roll.ts'
 import type { Digest } from '../core/registry/fact.ts'
 import { healthMultiplier } from '../core/swim/health.ts'
+import type { OwnClaim } from '../core/state/claim-state.ts'
 import type { CoreState } from '../core/state/state.ts'
 import { publicTerm } from '../core/state/token.ts'
 import { compareAge, compareStrings, type Seniority } from '../core/registry/version.ts'
@@ -199,11 +200,19 @@ function dialOf({ dials }: CoreState, id: string, now: number, refOf: RefOf): Di
 }
 
 function claimsOf({ claims }: CoreState, refOf: RefOf): ClaimSnapshot[] {
-  return [...claims.own.values()].map((claim) => ({
-    name: claim.name,
+  const rows = Map.groupBy(claims.own.values(), ({ set, id }) => set ?? id)
+  return [...rows.values()].map((row) => claimOf(row, refOf))
+}
+
+/** A set of names is one row, which shows a held name if it has one. */
+function claimOf(row: readonly OwnClaim[], refOf: RefOf): ClaimSnapshot {
+  const held = row.filter(isGranted)
+  const claim = held[0] ?? row[0]!
+  return {
+    name: claim.set === undefined ? claim.name : `${claim.set} (${held.length} held)`,
     held: isGranted(claim) ? { term: publicTerm(claim.fence!), serial: claim.fence!.serial } : null,
     holder: typeof claim.holder === 'string' ? refOf(claim.holder) : null,
-  }))
+  }
 }
 
 /** Returns the oldest actors after a cursor, without sorting the whole mesh. */

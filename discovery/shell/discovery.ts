@@ -80,6 +80,8 @@ export interface ClaimedWork {
   readonly ended: Promise<void>
 }
 
+type FedInput = 'remembered' | 'searched' | 'pull' | 'seeds' | 'reset' | 'arbiterWork' | 'claimSet' | 'unclaim'
+
 /** The actors that look-ups find. */
 export type Directory = Pick<Registry, 'get' | 'find' | 'members' | 'actors'>
 
@@ -162,7 +164,7 @@ export interface Discovery {
   /** Releases all claims except those whose work still runs. Their leases run out. Waits for an arbiter's answer. */
   releaseClaims(waitMs: number): Promise<void>
   /** Tells the core of something that it cannot see. */
-  feed(input: Extract<Input, { type: 'remembered' | 'searched' | 'pull' | 'seeds' | 'reset' | 'arbiterWork' }>): void
+  feed(input: Extract<Input, { type: FedInput }>): void
   /** Announces that this actor has left. An elector does so only when it is off the roll. */
   leave(): void
   /** Waits for that announcement, and makes it after this many milliseconds in any case. */

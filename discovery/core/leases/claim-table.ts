@@ -38,7 +38,8 @@ export function sendClaimHandover(step: Step, token: Token, peerIds: ReadonlySet
   const clearIn = Math.ceil(Math.max(table.clearAt - step.now, election.works === 0 ? 0 : profile.lease))
   const books = { type: 'books', token, grants, released: table.released, openIn, clearIn } as const
   // The last release would skip the rest of the grace period.
-  for (const peerId of peerIds) if (openIn === 0 || !election.olderRoots.has(peerId)) send(step, peerId, books)
+  const suitsOlder = openIn === 0 && grants.length <= limits.handedClaimsOfLastRelease
+  for (const peerId of peerIds) if (suitsOlder || !election.olderRoots.has(peerId)) send(step, peerId, books)
 }
 
 /** Stores a leaving arbiter's grants, in case this actor succeeds it. */

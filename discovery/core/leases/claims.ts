@@ -26,6 +26,15 @@ export function onClaim(step: Step, id: number, name: string, replicas: number |
   sendRenewal(step)
 }
 
+/** Claims many names with one renewal. */
+export function onClaimSet(step: Step, set: string, names: ReadonlyMap<number, string>): void {
+  const { claims } = step.state
+  claims.hasSets = true
+  for (const [id, name] of names)
+    claims.own.set(id, { id, name, set, since: step.now, fence: undefined, holder: undefined })
+  sendRenewal(step)
+}
+
 /** Releases held or waiting claims. */
 export function onUnclaim(step: Step, ids: readonly number[]): void {
   const { own, ending } = step.state.claims
@@ -184,7 +193,7 @@ function sendRenewal(step: Step): void {
     ...claims.own.values().map((claim) => requestOf(step, claim)),
     ...claims.ending.values().map(({ request }) => request),
   ]
-  const wants = listed.slice(0, limits.claimsPerActor)
+  const wants = listed.slice(0, limits.claimsPerActor + (claims.hasSets ? limits.setClaimsPerActor : 0))
   if (claims.own.size === 0) clearTimer(step, 'claims')
   else armRenewal(step)
   const { life, round } = claims

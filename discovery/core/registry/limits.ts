@@ -63,6 +63,8 @@ export const coreLimits = {
   reclaims: 8,
   /** Names that one actor holds or waits for. */
   claimsPerActor: 64,
+  /** The same for the names in its sets, such as shards. The last release reads no renewal with more than 64 names. */
+  setClaimsPerActor: 1_024,
   /** Maximum length of a claim's name, in characters. */
   claimName: 256,
   /** Claims per mesh, including waiting ones; also the number of actors with claims. */
@@ -76,7 +78,9 @@ export const coreLimits = {
   /** Return routes kept for forwarded claims. */
   claimRoutes: 10_000,
   /** Grants handed to a successor. With more, the successor starts with a grace period instead. */
-  handedClaims: 500,
+  handedClaims: 2_500,
+  /** The same for a successor of the last release. */
+  handedClaimsOfLastRelease: 500,
   /** Claim renewals whose send time an actor remembers. */
   claimRounds: 16,
   /** Ages of facts are clamped to this many milliseconds. */

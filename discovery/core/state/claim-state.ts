@@ -14,6 +14,8 @@ import type { Fence, Token } from './token.ts'
 export interface OwnClaim {
   readonly id: number
   readonly name: string
+  /** The set of names that it was claimed with. Views show a set as one row. */
+  readonly set?: string
   readonly since: number
   fence: Fence | undefined
   /** The other actor that holds the name, according to the arbiter. */
@@ -57,6 +59,8 @@ export class ClaimState {
   readonly own = new Map<number, OwnClaim>()
   /** Claims whose lease has just run out, and until when renewals still list them, so that their work can stop. */
   readonly ending = new Map<number, { readonly request: ClaimRequest; readonly until: number }>()
+  /** Whether it has ever claimed a set of names. */
+  hasSets = false
   /** Send time by round. */
   readonly sentAt = new Map<number, number>()
   /** When the latest acknowledged round was sent: a lease counts from here. */

@@ -102,6 +102,8 @@ export type Input =
   | { readonly type: 'paused'; readonly peerIds: readonly string[] }
   /** This actor wants a name; `id` is new. */
   | { readonly type: 'claim'; readonly id: number; readonly name: string; readonly replicas?: number | undefined }
+  /** Claims names by id. They do not count towards `claimsPerActor`. */
+  | { readonly type: 'claimSet'; readonly set: string; readonly names: ReadonlyMap<number, string> }
   /** Releases claims. */
   | { readonly type: 'unclaim'; readonly ids: readonly number[] }
   /** A parsed message; `from` is the authenticated neighbour that sent it or, for gossip, passed it on. */

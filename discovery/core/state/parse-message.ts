@@ -11,6 +11,8 @@ import { MAX_FOUNDERS, maybe, rollShape, seatId } from './roll-shape.ts'
 import { MAX_TERM_OFFSET } from './term-offset.ts'
 import type { LeaderClaim } from './token.ts'
 
+const CLAIMS_IN_RENEWAL = coreLimits.claimsPerActor + coreLimits.setClaimsPerActor
+
 /** A message that was refused, with the field and the reason; `code` is `BAD_MESSAGE`. */
 export class BadMessage extends GreenroomError {
   constructor(message: string) {
@@ -211,12 +213,12 @@ const message = v.variant('type', [
   v.object({ type: v.oneOf('handover'), token, electorate }),
   v.object({ type: v.oneOf('rollcall', 'roll'), inc: count, roll: names, settled: boolean, term: count, electorate }),
   // Claims.
-  v.object({ type: v.oneOf('claims'), ...renewal, wants: v.list(want, coreLimits.claimsPerActor) }),
+  v.object({ type: v.oneOf('claims'), ...renewal, wants: v.list(want, CLAIMS_IN_RENEWAL) }),
   v.object({
     type: v.oneOf('granted'),
     ...renewal,
     arbiter: token,
-    answers: v.list(answer, coreLimits.claimsPerActor),
+    answers: v.list(answer, CLAIMS_IN_RENEWAL),
     tallies: v.optional(v.list(tally, coreLimits.claimsPerActor)),
   }),
   v.object({
