@@ -96,6 +96,22 @@ export { type Service, service, type ServiceResult, type ServiceStream } from '.
 export type { ServiceOptions } from './patterns/service/service-options.ts'
 export { onDrain } from './nursery/runtime/on-drain.ts'
 
+// # Live state
+// See docs/guides/live-state.md.
+export { sharded } from './patterns/keys/sharded.ts'
+export type {
+  KeyContext,
+  KeyFunction,
+  KeyResult,
+  Sharded,
+  ShardedKey,
+  ShardedOptions,
+} from './patterns/keys/kind/key-types.ts'
+export type { LiveChanges, LiveEntry } from './patterns/live/entries.ts'
+export type { LiveReader } from './patterns/live/handle.ts'
+export { type Presence, presence } from './patterns/live/presence.ts'
+export { type SharedMap, sharedMap } from './patterns/live/shared-map.ts'
+
 // # Deployments
 // See docs/operations/deploying.md.
 export { deferReady } from './deploy/actor/defer-ready.ts'
@@ -168,12 +184,6 @@ export { currentUser } from './rpc/callee/current-user.ts'
 // See docs/guides/topics.md.
 export type { TopicSubscribeOptions } from './patterns/topic/subscription.ts'
 export { topic, type Topic } from './patterns/topic/topic.ts'
-
-// # Live state
-export type { LiveChanges, LiveEntry } from './patterns/live/entries.ts'
-export type { LiveReader } from './patterns/live/handle.ts'
-export { type Presence, presence } from './patterns/live/presence.ts'
-export { type SharedMap, sharedMap } from './patterns/live/shared-map.ts'
 
 // # Cancellation
 // See docs/guides/calls.md#cancellation.

@@ -72,7 +72,7 @@ async function weighOpenStreams(portal: Portal): Promise<void> {
   console.log(`all were closed in ${((performance.now() - closing) / 1_000).toFixed(1)} s`)
 }
 
-function report(what: string, figure: number, target: number): void {
+export function report(what: string, figure: number, target: number): void {
   console.log(`${what}: ${figure.toFixed(1)}, at most ${target} ${figure <= target ? 'met' : 'NOT met'}`)
 }
 

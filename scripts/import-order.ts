@@ -44,7 +44,8 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
   discovery: ['records', 'core', 'rendezvous', 'shell', 'seeds', 'lookup', 'arbiter', 'admission'],
   nursery: ['events', 'process', 'runtime', 'placement', 'spawn', 'supervision', 'inspect'],
   features: ['grants', 'gateway', 'guest', 'joining', 'observer', 'history', 'code', 'hosting'],
-  patterns: ['operators', 'service', 'live'],
+  patterns: ['operators', 'service', 'cycles', 'live'],
+  'patterns/keys': ['kind', 'owner', 'caller'],
   durable: [
     'store',
     'sql',

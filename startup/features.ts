@@ -19,6 +19,7 @@ import type { Feature } from '../nursery/runtime/feature.ts'
 import { entityAdmin } from '../durable/replica/admin-feature.ts'
 import { entities } from '../durable/client/feature.ts'
 import { liveState } from '../patterns/live/feature.ts'
+import { shardedKeys } from '../patterns/keys/feature.ts'
 import { batchBuiltins } from '../patterns/pool/serve-batches.ts'
 import { leftCallsBuiltin } from '../patterns/pool/serve-left-calls.ts'
 import { queueBuiltins } from '../patterns/pool/serve-queue.ts'
@@ -72,6 +73,7 @@ export const FEATURES: readonly Feature[] = [
   entities,
   entityAdmin,
   liveState,
+  shardedKeys,
   { builtins: topicBuiltins },
   { builtins: [...batchBuiltins, ...queueBuiltins, leftCallsBuiltin] },
 ]

@@ -72,9 +72,9 @@ function serveFeed(
 async function serveProbe(runtime: ActorRuntime, _peer: string, probe: unknown): Promise<void> {
   const replica = replicaState.of(runtime)
   if (replica === undefined) return
-  const { receiveProbe } = await import('../replica/cycles.ts')
+  const { probesOf } = await import('../replica/cycles.ts')
   const { directory } = await entityClients.load(runtime)
-  receiveProbe(directory, probe, (path) => replica.waitsOf(path))
+  probesOf(directory).receive(probe, (path) => replica.waitsOf(path))
 }
 
 async function serveKinds(runtime: ActorRuntime): Promise<void> {

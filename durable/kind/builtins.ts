@@ -1,5 +1,6 @@
 import { MAX_MODULES } from '../../discovery/records/overflow.ts'
 import * as option from '../../node/input/option-types.ts'
+import type { CycleProbe } from '../../patterns/cycles/probes.ts'
 import { defineBuiltin, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
 import type { FeedChange, FeedNews } from './protocol.ts'
 
@@ -19,16 +20,6 @@ export const ENTITY_FEED = defineBuiltin({
   ],
   result: returns<FeedNews>(),
 })
-
-/** A search for a call cycle, on its way along the nested call from one entity's path to another. */
-export interface CycleProbe {
-  /** Random, and the same on the whole way. */
-  readonly id: string
-  readonly from: string
-  readonly to: string
-  /** How often it has been passed on. */
-  readonly hops: number
-}
 
 /** Returns nothing. Passes `{ id, from, to, hops }` on to the entities that the running call of `to` is calling. */
 export const ENTITY_PROBE = defineBuiltin({

@@ -1,5 +1,4 @@
 // Checks of options that entities and workflows share.
-import { types } from 'node:util'
 import * as option from '../../node/input/option-types.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { type OptionType, type OptionTypes, showGiven } from '../../node/input/read-options.ts'
@@ -15,17 +14,8 @@ export const RETRY_TYPES: OptionTypes<StepRetry> = {
   timeoutMs: option.milliseconds(1, IDEMPOTENT_MS),
   delayMs: (given, path) =>
     typeof given === 'function'
-      ? synchronous('read what it needs from the error')(given, path)
+      ? option.synchronous('read what it needs from the error')(given, path)
       : constantDelay(given, path),
-}
-
-export function synchronous(
-  cure: string,
-): <F extends (...args: never[]) => unknown>(given: unknown, path: string) => F {
-  return (given, path) => {
-    if (types.isAsyncFunction(given)) throw new InvalidArgument(`${path} cannot be async: ${cure}`)
-    return option.callback(given, path)
-  }
 }
 
 /** The indexes of one kind, and the fields of one index. @limit Entities, with MAX_INDEX_FIELDS */

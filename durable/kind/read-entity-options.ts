@@ -11,7 +11,7 @@ import type {
   EntityRetryOptions,
   EntityScheduleOptions,
 } from './entity-options.ts'
-import { count, FIELD_TYPES, RETRY_TYPES, synchronous } from './option-types.ts'
+import { count, FIELD_TYPES, RETRY_TYPES } from './option-types.ts'
 
 type Options = Required<EntityOptions<unknown>>
 type Functions = ReadonlyMap<string, unknown>
@@ -40,12 +40,12 @@ export function readEntityOptions(
   functions: Functions,
   given: EntityOptions<unknown>,
 ): EntityOptions<unknown> {
-  const forUsers = synchronous('keep what it needs in the state, or decide in authenticate')
+  const forUsers = option.synchronous('keep what it needs in the state, or decide in authenticate')
   const options = readOptions<EntityOptions<unknown>>('entity', given ?? {}, {
     initial: option.callback,
     args: byFunction(functions, schemasType),
     migrations: option.list(migrationOf(functions)),
-    fields: synchronous('keep what it needs in the state'),
+    fields: option.synchronous('keep what it needs in the state'),
     ...FIELD_TYPES,
     publicFields: option.list(option.string()),
     retries: retriesOf(functions),
@@ -65,7 +65,7 @@ export function readEntityOptions(
 function migrationOf(functions: Functions): OptionType<EntityMigration> {
   const longForm = option.nested<Exclude<EntityMigration, (old: never) => unknown>>({
     state: option.callback,
-    args: byFunction<() => unknown[]>(functions, synchronous('a migration must have no side effects')),
+    args: byFunction<() => unknown[]>(functions, option.synchronous('a migration must have no side effects')),
   })
   return (given, path) => (typeof given === 'object' ? longForm(given, path) : option.callback(given, path))
 }

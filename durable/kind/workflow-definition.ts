@@ -7,7 +7,7 @@ import { type OptionType, type OptionTypes, readOptions, showGiven } from '../..
 import { type Schemas, schemasType, schemaType } from '../../rpc/functions/check-arguments.ts'
 import type { StandardSchema } from '../../rpc/functions/standard-schema.ts'
 import type { Flow } from './flow-types.ts'
-import { count, FIELD_TYPES, synchronous } from './option-types.ts'
+import { count, FIELD_TYPES } from './option-types.ts'
 import { MAX_DELAY_MS } from './protocol.ts'
 import { checkName } from './run-names.ts'
 import type { WorkflowChanges, WorkflowLimits, WorkflowOptions, WorkflowTotals } from './workflow-types.ts'
@@ -56,10 +56,10 @@ const TOTALS: OptionTypes<WorkflowTotals> = {
 }
 const LIMITS = option.nested<WorkflowLimits>({
   ...TOTALS,
-  by: synchronous("read the tenant from the run's arguments"),
+  by: option.synchronous("read the tenant from the run's arguments"),
   total: option.nested(TOTALS),
   perReplica: option.integer(1, MAX_SLOTS),
-  priority: synchronous("compute it from the run's arguments"),
+  priority: option.synchronous("compute it from the run's arguments"),
 })
 const SIGNALS: OptionType<Record<string, StandardSchema>> = (given, path) => {
   const named = Object.entries(option.record(given, path)!)
@@ -79,11 +79,11 @@ export const longDelay: OptionType<number> = (given, path) =>
 
 /** @throws InvalidArgument */
 export function define(fn: Definition['fn'], given: WorkflowOptions): Definition {
-  const forUsers = synchronous('decide on the key, the state and the arguments, or in authenticate')
+  const forUsers = option.synchronous('decide on the key, the state and the arguments, or in authenticate')
   const options = readOptions<WorkflowOptions>('workflow', given, {
     args: schemasType,
     signals: SIGNALS,
-    fields: synchronous('compute them from the arguments and the shown value'),
+    fields: option.synchronous('compute them from the arguments and the shown value'),
     ...FIELD_TYPES,
     publicFields: option.list(option.string()),
     limits: LIMITS,

@@ -3,6 +3,7 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { withoutSources } from '../../node/errors/error-source.ts'
 import { GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { showCycle } from '../../patterns/cycles/probes.ts'
 import { now } from '../../node/scopes/clock.ts'
 import { isPortal } from '../../rpc/access/loans.ts'
 import { type CallingStep, MAX_NESTED_CALLS, type Refusal } from '../kind/protocol.ts'
@@ -144,9 +145,8 @@ export class Invocation extends CancelScope {
 
 /** @param paths `undefined` stands for any number of paths that are not known */
 export function callCycle(paths: readonly (string | undefined)[]): GreenroomError {
-  const shown = paths.map((path) => (path === undefined ? '…' : JSON.stringify(path)))
   return new GreenroomError(
     'CALL_CYCLE',
-    `calls wait for each other: ${shown.join(' -> ')}. Make one of them with self.send`,
+    `calls wait for each other: ${showCycle(paths)}. Make one of them with self.send`,
   )
 }

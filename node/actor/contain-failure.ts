@@ -44,8 +44,11 @@ async function runContained<T>(what: string, body: () => T | Promise<T>): Promis
   }
 }
 
-/** Goes in rounds, because cancelled code may clean up in a shield, which may leave further work behind. */
-async function endLeftWork(what: string, scope: CancelScope): Promise<void> {
+/**
+ * Waits for the work of a cancelled scope that is in `openTasks`. It goes in rounds, because cancelled code may clean up in
+ * a shield, which may leave further work behind.
+ */
+export async function endLeftWork(what: string, scope: CancelScope): Promise<void> {
   const tasks = openTasks.get(scope)!
   const left = (): OpenWork[] =>
     (scope.work?.nearestOpen?.all() ?? []).filter(

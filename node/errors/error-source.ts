@@ -29,6 +29,7 @@ const REQUEST_CODES: ReadonlySet<string> = new Set([
   'DRAINING',
   'ERASED',
   'INTERNAL_ERROR',
+  'KEY_MOVED',
   'LAGGED',
   'LIMIT_EXCEEDED',
   'NO_MEMBER',

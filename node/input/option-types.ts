@@ -1,4 +1,5 @@
 // Types of the options that users pass. Data from peers and files is checked by shapes.ts.
+import { types } from 'node:util'
 import { InvalidArgument } from '../errors/errors.ts'
 import { MAX_TIMEOUT_MS } from '../scopes/timeouts.ts'
 import { type Checked, type OptionType, type OptionTypes, readOptions, showGiven } from './read-options.ts'
@@ -72,6 +73,16 @@ export const record: OptionType<Record<string, unknown> | undefined> = unlessFal
 
 export function callback<F extends (...args: never[]) => unknown>(value: unknown, path: string): F {
   return typeof value === 'function' ? (value as F) : refuse(path, 'a function', value)
+}
+
+/** A function that must not be async. */
+export function synchronous(
+  cure: string,
+): <F extends (...args: never[]) => unknown>(given: unknown, path: string) => F {
+  return (given, path) => {
+    if (types.isAsyncFunction(given)) throw new InvalidArgument(`${path} cannot be async: ${cure}`)
+    return callback(given, path)
+  }
 }
 
 export const signal: OptionType<AbortSignal> = (value, path) =>

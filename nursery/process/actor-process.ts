@@ -109,8 +109,8 @@ export class ActorProcess implements Describable, Observable {
   readonly exited: Promise<ActorExit> = this.#exited.promise
   /** The longest time from cancel to SIGKILL. */
   stopMs: number
-  /** The child's `drainMs` option. */
-  readonly drainMs: number | undefined
+  /** The child's `drainMs` option, or else the time that it has asked for. */
+  drainMs: number | undefined
   /** The boot message without its data. It includes the child's settings of all features. */
   readonly bootSettings: object
   /** Set if the owner keeps a history. */
@@ -351,6 +351,9 @@ export class ActorProcess implements Describable, Observable {
         return
       case 'signalled':
         this.#onSignalled(message.drainMs)
+        return
+      case 'needsDrain':
+        this.drainMs ??= message.ms
         return
       case 'needsTime':
         this.stopMs += message.ms

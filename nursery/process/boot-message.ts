@@ -136,6 +136,8 @@ export type ChildMessage =
   /** Sent before the mesh learns the id, so that the parent can announce an exit during boot. */
   | { readonly type: 'identified'; readonly id: string }
   | { readonly type: 'ready'; readonly target: Target }
+  /** The child must drain before it stops, even without a `drainMs`. */
+  | { readonly type: 'needsDrain'; readonly ms: number }
   /** The child received SIGTERM and waits for the parent's decision. It would drain for up to `drainMs`. */
   | { readonly type: 'signalled'; readonly drainMs: number }
   /** The child is stopping, and needs up to `ms` for an `ExitStep`, or for its orderly end after a drain. */

@@ -12,6 +12,8 @@ export interface DrainParticipant {
    * only an operator's time replaces it.
    */
   readonly drainMs?: number
+  /** Whether every orderly end must be a drain, because the actor has state to hand over. */
+  readonly isRequired?: boolean
   /** Step 1: ends work that no caller would end, and waits for the rest of it. */
   onBegin?(): Promise<void>
   /** Steps 2 and 4: calls that it serves outside the actor's `rpc`. They count as the actor's own. */

@@ -125,12 +125,13 @@ export class Drain {
   }
 
   /**
-   * Begins an orderly end without a drain: waits up to `ms` for plain calls and queued messages. The caller must then stop
+   * Begins an orderly end. Unless a participant requires a drain, it only waits up to `ms` for plain calls and queued messages. The caller must then stop
    * the actor for the same reason. A cancel of the actor ends the wait at once. Never rejects.
    */
   async finish(reason: Cancelled, ms?: number): Promise<void> {
     const { scope } = this.#discovery
     if (finishMsOf(asOrderly(reason, ms)) === 0 || this.hasBegun || scope.cancelled) return
+    if (this.participants.values().some(({ isRequired }) => isRequired)) return void (await this.run())
     // A function that awaits `leave()` must not wait for itself.
     const own = new Set(currentScope().lineage())
     const plainCalls = (): Task[] => this.#calls().filter((call) => !call.isEndless && !own.has(call))

@@ -158,7 +158,10 @@ export function hashText(text: string): number {
 }
 
 /** Returns the candidate with the highest score for a key. Removing a candidate moves only its own keys. */
-function highestScore<T extends { readonly hash: number }>(candidates: readonly T[], key: string): T | undefined {
+export function highestScore<T extends { readonly hash: number }>(
+  candidates: readonly T[],
+  key: string,
+): T | undefined {
   const hash = hashText(key)
   let best: T | undefined
   let bestScore = -1
@@ -172,7 +175,7 @@ function highestScore<T extends { readonly hash: number }>(candidates: readonly 
 }
 
 /** MurmurHash3's 32-bit finaliser. */
-function mix(value: number): number {
+export function mix(value: number): number {
   const a = Math.imul(value ^ (value >>> 16), 0x85ebca6b)
   const b = Math.imul(a ^ (a >>> 13), 0xc2b2ae35)
   return (b ^ (b >>> 16)) >>> 0

@@ -75,7 +75,7 @@ export interface ExposeOptions<Functions> {
 }
 
 /** A schema for each parameter, or for the items of a stream. */
-type ArgumentSchemas<Args extends readonly unknown[]> = unknown[] extends Args
+export type ArgumentSchemas<Args extends readonly unknown[]> = unknown[] extends Args
   ? // oxlint-disable-next-line typescript/no-explicit-any
     any
   : { readonly [Index in keyof Args]: StandardSchema<Args[Index]> | ItemsSchema<Args[Index]> }
@@ -103,6 +103,10 @@ export const MAX_FUNCTION_ID = 512
 
 /** The ids of the functions that entities and workflows expose. They carry a protocol, and pass no interceptor. */
 export const durableFunctions: Set<string> = new Set()
+
+/** The ids of the functions of sharded keys. A routed call has {@link ROUTING_ARGUMENTS} before its key. */
+export const keyFunctions: Set<string> = new Set()
+export const ROUTING_ARGUMENTS = 3
 
 const AsyncGeneratorFunction = async function* () {}.constructor
 const byFunction = new WeakMap<AnyFunction, CalledFunction>()
@@ -376,7 +380,7 @@ function nameOf(call: AnyFunction): string {
 }
 
 /** A bound generator function can be recognised only by its prototype. */
-function isStreamFunction(call: AnyFunction): boolean {
+export function isStreamFunction(call: AnyFunction): boolean {
   return (types.isGeneratorFunction(call) && types.isAsyncFunction(call)) || call instanceof AsyncGeneratorFunction
 }
 

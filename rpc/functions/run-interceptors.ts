@@ -1,6 +1,7 @@
 import { logLostError } from '../../node/actor/lost-errors.ts'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { keyFunctions, ROUTING_ARGUMENTS } from './exposed.ts'
 import type { CallMeta, InterceptedCall, Interceptor } from './intercept.ts'
 
 /** Whether an error of `next()` must reach the caller, even if an interceptor throws another. */
@@ -19,7 +20,8 @@ export function runInterceptors(
     kind: given.kind,
     peer: given.peer,
     get args(): readonly unknown[] {
-      return Object.freeze(given.args)
+      const isRouted = keyFunctions.has(given.functionId) && typeof given.args[0] === 'number'
+      return Object.freeze(isRouted ? given.args.slice(ROUTING_ARGUMENTS) : given.args)
     },
     get meta(): CallMeta {
       return given.meta

@@ -38,6 +38,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'service',
       'topic',
       'patterns/live/',
+      'patterns/keys/',
       'patterns/operators',
       'patterns/model/',
       'patterns/program/',
@@ -47,7 +48,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     sources: ['patterns/'],
     words:
-      /openPool|startPool|\bservice\b|\btopic|\bpresence[(<]|sharedMap|mapConcurrent|runProcess|(?<!\.)\b(batch|merge|share)\(|('|greenroom )(publish|subscribe|nng)\b/,
+      /openPool|startPool|\bservice\b|\btopic|\bpresence[(<]|sharedMap|\bsharded\(|mapConcurrent|runProcess|(?<!\.)\b(batch|merge|share)\(|('|greenroom )(publish|subscribe|nng)\b/,
   },
   calls: { tests: ['test/rpc/', 'test/node/'] },
   nursery: { tests: ['test/nursery/', 'test/startup/', 'hosts/placement'] },

@@ -11,7 +11,7 @@ const PLATFORM_TYPES = `AbortSignal AsyncDisposable AsyncGenerator AsyncIterable
   PromiseLike PropertyKey Readonly ReadonlyMap Record ReturnType Server Symbol Uint8Array URL Writable`.split(/\s+/)
 
 const TYPE_PARAMETERS =
-  `Api Args Class F Fields Fn Functions Input Key L Listed Name One Other Outcome R Receive Result S
+  `Api Args Class F Fields Fn Functions Handed Input Item Key L Listed Name One Other Outcome R Receive Result S
   Send Signals Sources Started State T Value View`.split(/\s+/)
 
 /** A line of code of its own, or the code that begins a field's list item. */

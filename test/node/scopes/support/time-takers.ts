@@ -121,6 +121,18 @@ export const IN_A_MESH: Record<string, Use> = {
       .catch((error: greenroom.GreenroomError) => {
         if (error.code !== 'NO_MEMBER') throw error
       }),
+  'ShardedOptions.idleMs': async (lasting, { mesh }) => {
+    const { promise: closed, resolve } = Promise.withResolvers<unknown>()
+    const idle = greenroom.sharded(
+      import.meta,
+      `idle-${++declared}`,
+      { double },
+      { open: () => 0, close: resolve, idleMs: lasting(1) },
+    )
+    await mesh.startActor('idle', { modules: [idle] })
+    await idle.get('one').run(double)
+    await closed
+  },
   'BatchOptions.ms': (lasting) => Array.fromAsync(greenroom.batch([1, 2], { ms: lasting(1) })),
   'PoolOptions.waitMs': (lasting) => inPool({ waitMs: lasting(LONG) }),
   'PoolSize.idleMs': (lasting) => inPool({ size: { max: 1, idleMs: lasting(1) } }),

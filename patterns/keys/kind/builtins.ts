@@ -1,0 +1,47 @@
+import * as option from '../../../node/input/option-types.ts'
+import { defineBuiltin, returns, rightTo, unchecked } from '../../../rpc/functions/define-builtin.ts'
+import type { CycleProbe } from '../../cycles/probes.ts'
+import type { Report, ReportAnswer } from './messages.ts'
+
+const kind = option.string(64)
+
+/** For each shard, the peer id of the owner that serves it. `serial` changes with the list. */
+export interface RouteTable {
+  readonly serial: number
+  readonly owners: readonly (string | null)[]
+}
+
+/** Returns `{ serial, owners }`, with the peer id or null for each shard. It waits up to 1 s while `serial` equals `seen`. */
+export const KEYS_ROUTES = defineBuiltin({
+  name: 'keysRoutes',
+  needs: 'any call',
+  args: [
+    ['kind', kind],
+    ['seen', unchecked<number>()],
+  ],
+  result: returns<RouteTable>(),
+})
+
+/**
+ * From one owner to another. Returns the other's report, and its offers for the shards in `wanted`. Null if it owns no such kind.
+ *
+ * @needs `call` of the whole kind
+ */
+export const KEYS_REPORT = defineBuiltin({
+  name: 'keysReport',
+  // The answer has the state of keys.
+  needs: ([name]) => [rightTo('call', typeof name === 'string' ? `${name}#*` : undefined)],
+  args: [
+    ['kind', kind],
+    ['report', unchecked<Report>()],
+    ['wanted', unchecked<readonly number[]>()],
+  ],
+  result: returns<ReportAnswer | null>(),
+})
+
+/** Like `entityProbe`, for sharded keys. */
+export const KEYS_PROBE = defineBuiltin({
+  name: 'keysProbe',
+  needs: 'membership',
+  args: [['probe', unchecked<CycleProbe>()]],
+})

@@ -1,0 +1,4 @@
+import { searchSeeds } from '../../support/seeds.ts'
+import { testSeeds } from './support/play.ts'
+
+testSeeds(searchSeeds(4))
