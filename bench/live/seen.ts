@@ -33,6 +33,8 @@ const tasks = {
     for (let n = 0; n < LISTED; n++) await crowd.add(`user-${n}`, { name: `User ${n}`, room: 'lobby' })
   },
   async list(): Promise<number[]> {
+    // The first use of any presence loads the code.
+    await presence('empty').list()
     const before = process.cpuUsage()
     const { length } = await crowd.list()
     if (length !== LISTED) throw new Error(`the first list has ${length} entries`)
