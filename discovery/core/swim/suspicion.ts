@@ -31,7 +31,7 @@ export function accuse(step: Step, { peerId, inc, rev }: ActorRecord): void {
   state.counters.suspicions++
   const fact = { kind: 'suspect', accusation: { peerId, inc, rev, by, age: 0 } } as const
   // Further confirmations would not shorten the timeout.
-  const useful = isOverloaded(step) ? 0 : confirmations(state)
+  const useful = suspicion.verdict || isOverloaded(step) ? 0 : confirmations(state)
   if (suspicion.accusers.size <= useful + 1) enqueue(step, 'mesh', fact)
   // Notify the suspect directly (Lifeguard's buddy system).
   send(step, peerId, { type: 'facts', facts: [fact], claim: null })
@@ -73,7 +73,7 @@ export function suspectInstead(step: Step, { peerId, inc, rev, by }: EndNotice):
   state.liveness.toVerify.add(peerId)
   step.review = true
   // Gossip it, since the suspect may have no neighbour on this side. Many roots learn of it at once, so deduplicate.
-  if (wasNotified(step, peerId, rev)) return true
+  if (before !== undefined || wasNotified(step, peerId, rev)) return true
   state.liveness.notified.set(peerId, { rev, at: now })
   enqueue(step, 'mesh', { kind: 'suspect', accusation: { peerId, inc, rev, by, age: 0 } }, rng() / 2)
   return true

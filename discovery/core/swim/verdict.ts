@@ -1,7 +1,7 @@
 import { setNewest } from '../../../node/async/bounded.ts'
 import type { ActorRecord } from '../../records/record.ts'
 import type { Change } from '../registry/change.ts'
-import type { EndNotice } from '../registry/fact.ts'
+import type { Accusation, EndNotice } from '../registry/fact.ts'
 import { keepAddresses } from './lost-roots.ts'
 import { noteSlow } from './overload.ts'
 import type { Message } from '../state/messages.ts'
@@ -26,18 +26,21 @@ export function declareDead(step: Step, { peerId, inc, rev }: ActorRecord, audie
 
 /**
  * Whether gossip only repeats deaths that this root has passed on. Each watcher publishes its own notice, and gossipsub
- * would take every one of them to every root.
+ * would take every one of them to every root. It would do the same with the accusations of roots that are behind.
  */
 export function repeatsDeaths({ registry, outbox, election }: CoreState, message: Message): boolean {
   if (message.type !== 'facts' || message.facts.length === 0) return false
   const { claim, facts, offset = 0 } = message
   if (offset > election.offset) return false
   if (claim !== null && (election.claim === undefined || compareLeaderClaims(claim, election.claim) > 0)) return false
+  const hasEnded = (subject: Accusation | EndNotice): boolean => {
+    const known = registry.tombstone(subject.peerId)
+    return known !== undefined && compareGenerations(subject, known) <= 0
+  }
   return facts.every((fact) => {
+    if (fact.kind === 'suspect') return hasEnded(fact.accusation)
     // A queued notice has not been passed on. This one takes its place.
-    if (fact.kind !== 'end' || fact.end.state !== 'dead' || outbox.mesh.has(fact.end.peerId)) return false
-    const known = registry.tombstone(fact.end.peerId)
-    return known !== undefined && compareGenerations(fact.end, known) <= 0
+    return fact.kind === 'end' && fact.end.state === 'dead' && !outbox.mesh.has(fact.end.peerId) && hasEnded(fact.end)
   })
 }
 

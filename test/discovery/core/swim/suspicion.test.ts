@@ -177,6 +177,23 @@ describe('a verdict', () => {
     expect(core.state.registry.get('far')).toBeDefined()
   })
 
+  test('received in a sync adds no gossip if the mesh suspects the root already', () => {
+    const core = watcher()
+    core.learn([recordFact('far'), suspect('far', 'p2')])
+    const effects = [...core.learn([endFact('far', { by: 'p2' })], 'p1', 'stream'), ...core.pass(batch)]
+    expect(core.state.liveness.suspicions.get('far')?.verdict).toBe(true)
+    expect(published(effects)).not.toContainEqual(suspect('far', 'p2'))
+  })
+
+  test('received in a sync is not confirmed by gossip when its check fails', () => {
+    const core = watcher()
+    core.learn([recordFact('far')])
+    core.learn([endFact('far', { by: 'p2' })], 'p1', 'stream')
+    const effects = [...core.give({ type: 'dialled', peerId: 'far', outcome: 'failed' }), ...core.pass(batch)]
+    expect(core.state.liveness.suspicions.get('far')?.own).toBe(true)
+    expect(published(effects)).not.toContainEqual(suspect('far', 'me'))
+  })
+
   test('received in a sync takes effect if it is not refuted', () => {
     const core = watcher()
     core.learn([recordFact('far')])

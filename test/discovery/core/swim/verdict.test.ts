@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import type { Fact } from '../../../../discovery/core/registry/fact.ts'
 import type { Facts } from '../../../../discovery/core/state/messages.ts'
 import { repeatsDeaths } from '../../../../discovery/core/swim/verdict.ts'
 import { profiles } from '../../../../discovery/records/profile.ts'
@@ -14,6 +15,10 @@ function witness(): CoreHarness {
   return core
 }
 
+function accusation(peerId: string, rev = 0): Fact {
+  return { kind: 'suspect', accusation: { peerId, inc: 1, rev, by: 'someone', age: 0 } }
+}
+
 const laterClaim = { token: { term: 99, inc: 1, peerId: 'living' }, held: true }
 
 test.each<[string, Partial<Facts & { offset: number }>, boolean]>([
@@ -26,6 +31,9 @@ test.each<[string, Partial<Facts & { offset: number }>, boolean]>([
   ['a death that this root has yet to publish', { facts: [endFact('found')] }, false],
   ['a notice with a later arbiter', { facts: [endFact('dead')], claim: laterClaim }, false],
   ['a notice with a higher term offset', { facts: [endFact('dead')], offset: 2 ** 47 }, false],
+  ['an accusation of the dead', { facts: [accusation('dead')] }, true],
+  ['an accusation after a refutation', { facts: [accusation('dead', 1)] }, false],
+  ['an accusation of the living', { facts: [accusation('dead'), accusation('living')] }, false],
   ['a message without facts', {}, false],
 ])('whether gossip is a repeat: %s', (_, message, isRepeat) => {
   expect(repeatsDeaths(witness().state, { type: 'facts', facts: [], claim: null, ...message })).toBe(isRepeat)
