@@ -11,6 +11,8 @@ export interface Failure {
   readonly mayBeAlive: boolean
   /** Whether a wider search would ask further relays. */
   readonly isPartial?: boolean
+  /** Whether the search began just after a direct connection had closed. Among busy relays it ends much later. */
+  readonly isAfterClose?: boolean
   /** The peer ids of the relays that were asked. */
   readonly asked?: readonly string[]
 }

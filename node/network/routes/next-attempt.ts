@@ -36,12 +36,11 @@ export function nextAttempt(history: History, situation: Situation): Attempt {
   const { lastRoute, failure } = history
   // The relay that has just gone may have been the only root with an address for other machines.
   if (lastRoute?.kind === 'local' || (lastRoute?.kind !== 'indirect' && !mayBeRemote)) return 'dial'
-  const mayHaveDied = hasJustClosed(history, now)
   const isPartial = failure?.isPartial === true
-  const standsMs = mayHaveDied && isPartial && !isCall ? REDIALS_MS : NO_ROUTE_MS
+  const standsMs = failure?.isAfterClose === true && isPartial && !isCall ? REDIALS_MS : NO_ROUTE_MS
   // A call fails only after a search that may ask any relay.
   if (failure !== undefined && now - failure.at < standsMs) return isCall && isPartial ? 'any' : 'fail'
-  if (mayHaveDied) return 'connected'
+  if (hasJustClosed(history, now)) return 'connected'
   if (isCall) return 'any'
   if (isOverloaded) return 'one'
   // A wide search costs handshakes. A suspect that lives will refute, and is sought widely after that.
@@ -49,11 +48,11 @@ export function nextAttempt(history: History, situation: Situation): Attempt {
 }
 
 /** A refused dial says something about a peer only if a dial, by either side, has connected the two before. */
-export function refusalSuggestsDeath(history: History, { mayBeAlive, isPartial }: Failure, now: number): boolean {
+export function refusalSuggestsDeath(history: History, { mayBeAlive, isPartial, isAfterClose }: Failure): boolean {
   if (mayBeAlive) return false
-  return isPartial === true ? hasJustClosed(history, now) : history.lastRoute?.kind === 'dialled'
+  return isPartial === true ? isAfterClose === true : history.lastRoute?.kind === 'dialled'
 }
 
-function hasJustClosed({ lastRoute }: History, now: number): boolean {
+export function hasJustClosed({ lastRoute }: History, now: number): boolean {
   return lastRoute?.kind === 'dialled' && now - lastRoute.closedAt < JUST_CLOSED_MS
 }

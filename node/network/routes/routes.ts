@@ -14,7 +14,7 @@ import { isRelayed, relayPeerOf } from '../connections/multiaddrs.ts'
 import type { Found, PeerRecords } from '../connections/peer-records.ts'
 import type { StreamHandlers } from '../stream-handlers.ts'
 import type { RouteParts } from './carriers.ts'
-import { type Attempt, nextAttempt, refusalSuggestsDeath } from './next-attempt.ts'
+import { type Attempt, hasJustClosed, nextAttempt, refusalSuggestsDeath } from './next-attempt.ts'
 import { type RelayHistory, ROUTE_PROTOCOL, type RouteMap, type SearchWidth } from './route-map.ts'
 
 /** How long a dial may go unanswered before a relay is tried beside it. @limit Connections */
@@ -117,7 +117,7 @@ export class Routes implements RelayHistory {
       return await this.#dialOrReturnedRelay(route, peer, dial)
     } catch (cause) {
       if (first === undefined) throw cause
-      if (isRefusal(cause) && refusalSuggestsDeath(this.#peers.of(peer), first, performance.now())) throw cause
+      if (isRefusal(cause) && refusalSuggestsDeath(this.#peers.of(peer), first)) throw cause
       throw new NoRoute(first.text, { cause })
     }
   }
@@ -175,14 +175,16 @@ export class Routes implements RelayHistory {
   }
 
   async #find(route: RouteParts, peer: string, width: SearchWidth): Promise<Found> {
+    const isAfterClose = hasJustClosed(this.#peers.of(peer), performance.now())
     try {
       const { findRoute } = await import('./find-route.ts')
       const { signal } = this.#current
       const found = await findRoute(route, peer, width, signal)
       if (signal !== this.#current.signal && !isConnection(found)) return await this.#find(route, peer, width)
-      if (found !== undefined && !isConnection(found))
-        this.#peers.of(peer).failure = { ...found, at: performance.now() }
-      return found
+      if (found === undefined || isConnection(found)) return found
+      const failure = { ...found, isAfterClose, at: performance.now() }
+      this.#peers.of(peer).failure = failure
+      return failure
     } catch (error) {
       // Loading needs a free file descriptor.
       areaLog('node').warn(`no relay can be sought for ${peer.slice(-8)}: ${describeError(error)}`)

@@ -11,8 +11,8 @@ const NOW = 100_000
 const closed = (kind: 'local' | 'dialled' | 'indirect', agoMs: number) => ({
   lastRoute: { kind, closedAt: NOW - agoMs },
 })
-const failed = (agoMs: number, isPartial = false) => ({
-  failure: { text: '', mayBeAlive: false, isPartial, at: NOW - agoMs },
+const failed = (agoMs: number, isPartial = false, isAfterClose = false) => ({
+  failure: { text: '', mayBeAlive: false, isPartial, isAfterClose, at: NOW - agoMs },
 })
 const history = (known: Partial<History>): History => ({ lastRoute: undefined, failure: undefined, ...known })
 const CALL = { isCall: true }
@@ -33,8 +33,9 @@ test.each<[string, Partial<History>, Partial<Situation>, Attempt]>([
   ['a peer that has long been away', closed('dialled', 31_000), CALL, 'any'],
   ['a call just after a whole search', failed(500), CALL, 'fail'],
   ['a call just after a partial search', failed(500, true), CALL, 'any'],
-  ['a redial of a peer that may have died', { ...closed('dialled', 5_000), ...failed(4_000, true) }, {}, 'fail'],
-  ['a later redial of it', { ...closed('dialled', 7_000), ...failed(6_000, true) }, {}, 'connected'],
+  ['a redial of a peer that may have died', { ...closed('dialled', 5_000), ...failed(4_000, true, true) }, {}, 'fail'],
+  ['the same after a slow search', { ...closed('dialled', 40_000), ...failed(4_000, true, true) }, {}, 'fail'],
+  ['a later redial of it', { ...closed('dialled', 7_000), ...failed(6_000, true, true) }, {}, 'connected'],
 ])('the next attempt for %s', (_, known, situation, attempt) => {
   const usual = { now: NOW, isCall: false, mayBeRemote: true, isOverloaded: false, isSuspect: false }
   expect(nextAttempt(history(known), { ...usual, ...situation })).toBe(attempt)
@@ -45,8 +46,9 @@ test.each<[string, Partial<History>, object, boolean]>([
   ['was only relayed', closed('indirect', 0), {}, false],
   ['was dialled', closed('dialled', 60_000), {}, true],
   ['was dialled, but a relay still has it', closed('dialled', 0), { mayBeAlive: true }, false],
-  ['has just closed, after a partial search', closed('dialled', 0), { isPartial: true }, true],
+  ['has just closed, after a partial search', closed('dialled', 0), { isPartial: true, isAfterClose: true }, true],
+  ['had just closed before a slow search', closed('dialled', 60_000), { isPartial: true, isAfterClose: true }, true],
   ['closed long ago, after a partial search', closed('dialled', 60_000), { isPartial: true }, false],
 ])('whether a refusal suggests the death of a peer that %s', (_, known, failure, isDeath) => {
-  expect(refusalSuggestsDeath(history(known), { text: '', mayBeAlive: false, ...failure }, NOW)).toBe(isDeath)
+  expect(refusalSuggestsDeath(history(known), { text: '', mayBeAlive: false, ...failure })).toBe(isDeath)
 })
