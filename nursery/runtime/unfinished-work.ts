@@ -22,7 +22,7 @@ export function unfinishedIn({ recorder, runningBody }: LiveNursery): string[] {
 export function unfinishedDuties({ rpc, discovery }: ActorRuntime): string[] {
   return [
     ...rpc.activeCalls().served.map(({ functionId }) => `a call of ${functionId}`),
-    ...discovery.claimedWork.values().map(({ name }) => `the work under the claim '${name}'`),
+    ...new Set(discovery.claimedWork.values().map(({ name }) => `the work under the claim '${name}'`)),
   ]
 }
 

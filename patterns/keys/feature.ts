@@ -1,6 +1,7 @@
 // Every actor loads this file, so it imports only the types of the implementation.
 import { coreLimits } from '../../discovery/core/registry/limits.ts'
 import { memberDiscovery } from '../../discovery/shell/discovery.ts'
+import { pollUntil } from '../../node/async/poll-until.ts'
 import { LimitExceeded, NotExposed } from '../../node/errors/errors.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
@@ -35,7 +36,7 @@ export const shardedKeys: Feature = {
       keyClients.of(runtime)?.probes.receive(probe, (path) => waitsOf(runtime, path)),
     ),
   ],
-  start: () => ({ afterSync: serveKinds }),
+  start: () => ({ afterSync: serveKinds, afterJoin: meetOwners }),
   afterSetup: joinKinds,
 }
 
@@ -66,6 +67,11 @@ async function serveKinds(runtime: ActorRuntime): Promise<void> {
     servedKinds.set(runtime, new Map(kinds.map((kind) => [kind.name, new ServedKind(runtime, kind)])))
   })
   if (runtime.options.hasSetup !== true) joinKinds(runtime)
+}
+
+/** A rollout stops an old owner once this one has started, so that must know its heir by then. */
+async function meetOwners(runtime: ActorRuntime): Promise<void> {
+  for (const { owner } of servedKinds.of(runtime)?.values() ?? []) await pollUntil(() => owner.hasMetPeers)
 }
 
 function kindsOf({ discovery, self, options }: ActorRuntime): Kind[] {

@@ -47,12 +47,12 @@ export class Holding {
     return { phase: this.phase, token: this.#token?.order ?? null, hasParcel }
   }
 
-  /** Returns the name to claim under {@link claimId}. */
-  claim(): string {
+  /** Returns the id under which the owner must claim it. */
+  claim(): number {
     this.phase = 'claiming'
     this.claimId = newClaimId()
     this.#predecessor = null
-    return `greenroom keys ${this.#holder.kind.name} ${this.index}`
+    return this.claimId
   }
 
   onWaits(predecessor: string | null): void {

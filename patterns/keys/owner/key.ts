@@ -6,7 +6,7 @@ import { type Cancelled, DeadlineExceeded, LimitExceeded } from '../../../node/e
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { type ClockTimer, now, startTimer, stopTimer } from '../../../node/scopes/clock.ts'
 import { startMeshTimer } from '../../../node/scopes/mesh-clock.ts'
-import { KeyClosing, KeyTask } from '../kind/key-scopes.ts'
+import { KeyClosing, type KeyTask } from '../kind/key-scopes.ts'
 import { type Kind, pathOf } from '../kind/kind.ts'
 import type { ClosedKeys } from './closed-keys.ts'
 import { KeyNursery, Life, type LivingKey } from './life.ts'
@@ -119,12 +119,11 @@ export class Key implements LivingKey {
     void this.#home.actor.runInStartContext(async () => await this.#closeIf(() => this.life === life))
   }
 
-  /** The task is never ended, so that the signal which `open` takes lasts as long as the key. */
   async #runOpen(life: Life): Promise<unknown> {
     const { kind, token } = this.#home
     const handed = this.#readHanded()
     const context = { nursery: new KeyNursery(life), token, lostAt: this.#home.lostAt }
-    const task = new KeyTask(life)
+    const task = life.opening
     task.holds = this.path
     this.task = task
     try {

@@ -9,6 +9,7 @@ import { startMeshTimer } from '../../../node/scopes/mesh-clock.ts'
 import { openTasks } from '../../../node/scopes/open-tasks.ts'
 import { WorkList } from '../../../node/scopes/open-work.ts'
 import { type Nursery, openNursery } from '../../../nursery/nursery.ts'
+import { KeyTask } from '../kind/key-scopes.ts'
 
 /** A closing key waits this long for its cancelled calls and streams. @limit Internal */
 const CALLS_END_MS = 1_000
@@ -29,9 +30,13 @@ export class Life extends CancelScope {
   streams = 0
   /** Set when its nursery has failed or was cancelled. The key then closes before its next call. */
   isSpent = false
+  /** The scope of `open`. It is never ended, so that the signal which `open` takes lasts as long as the key. */
+  readonly opening = new KeyTask(this)
   readonly #key: LivingKey
   #nursery: Nursery | undefined
   #functions: Set<Promise<unknown>> | undefined
+  /** Set if its cancel has found nothing that could react. */
+  #wasIdle = false
 
   constructor(actor: CancelScope, key: LivingKey) {
     super(actor)
@@ -66,9 +71,22 @@ export class Life extends CancelScope {
     return untilCancelled(this, running)
   }
 
+  override cancel(reason: Cancelled): void {
+    if (this.cancelled) return
+    const isWatched = this.inner.length > 1 || this.opening.hasListeners || this.opening.hasSignal || this.hasSignal
+    this.#wasIdle = !isWatched && this.work!.isEmpty && openTasks.get(this)!.size === 0 && !this.#functions?.size
+    super.cancel(reason)
+  }
+
   /** Cancels all that the key has begun, and waits for it. Never rejects. */
   async stop(reason: Cancelled): Promise<void> {
     this.cancel(reason)
+    // The wait is most of the cost of a key's move.
+    if (!this.#wasIdle) await this.#untilEnded()
+    this.end()
+  }
+
+  async #untilEnded(): Promise<void> {
     const { shown } = this.#key
     const ended = endLeftWork(shown, this).then(() => true)
     const timer = startMeshTimer
@@ -80,7 +98,6 @@ export class Life extends CancelScope {
         'keys',
         `${shown} closes, but its code ignores the cancel: pass currentSignal() to what it awaits`,
       )
-    this.end()
   }
 
   async #keepNursery(): Promise<void> {

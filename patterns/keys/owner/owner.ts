@@ -27,6 +27,8 @@ const PARCEL_WAIT_MS = 20_000
 const ANSWER_BYTES = 1024 * 1024
 /** The longest wait of a caller's request for new routes. @limit Internal */
 const ROUTES_WAIT_MS = 1_000
+/** Keys that one review opens or closes, beyond one shard. More could block the event loop for longer than a probe. */
+const KEYS_A_REVIEW = 2_000
 /** Reviews repeat at this interval while one waits for a silent peer, or for room at the arbiter. */
 const RECHECK_MS = 250
 
@@ -42,8 +44,7 @@ export class Owner implements Holder, Reporter {
   readonly #released: number[] = []
   #routes: RouteTable = { serial: 0, owners: [] }
   readonly #routeWaiters = new Set<() => void>()
-  /** It claims nothing before this time, unless it has heard from all peers. */
-  #listensUntil: number
+  readonly #listensUntil: number
   #isRefused = false
   #review: NodeJS.Immediate | undefined
   #recheck: MeshTimer | undefined
@@ -69,6 +70,12 @@ export class Owner implements Holder, Reporter {
     this.runtime.discovery.metadata.join(groupOf(this.kind.name))
     this.status = 'ready'
     this.reviewSoon()
+  }
+
+  /** Whether all other owners know this one, or have had a lease since its start to say so. */
+  get hasMetPeers(): boolean {
+    const isListening = this.runtime.discovery.now() < this.#listensUntil
+    return !isListening || this.#peers.values().every(({ report }) => report !== undefined)
   }
 
   /** Whether another owner may still take this one's shards. */
@@ -202,29 +209,34 @@ export class Owner implements Holder, Reporter {
     const { discovery, self } = this.runtime
     const own = { record: { peerId: self.id, inc: discovery.inc }, report: { ...this.report, status: this.status } }
     const candidates = candidatesAmong([own, ...this.#peers.values()])
-    const mayClaim = this.#mayClaim()
-    const names = new Map<number, string>()
+    const unclaimed: Holding[] = []
+    let movedKeys = 0
     for (const holding of this.holdings) {
       const { phase, index, succession } = holding
       const proposed = proposeOwner(candidates, `${this.kind.name} ${index}`, succession.latest?.version ?? 0)
       const isOwn = proposed?.id === self.id
-      if (phase === 'taking') this.#openIfAnswered(holding)
-      if (phase === 'free' && isOwn && mayClaim) {
-        const name = holding.claim()
-        names.set(holding.claimId, name)
-      } else if ((phase === 'claiming' || phase === 'waiting') && !isOwn) holding.drop()
+      if (phase === 'free' && isOwn) unclaimed.push(holding)
+      else if ((phase === 'claiming' || phase === 'waiting') && !isOwn) holding.drop()
+      else if (movedKeys >= KEYS_A_REVIEW) this.reviewSoon()
+      else if (phase === 'taking') this.#openIfAnswered(holding)
       else if (proposed !== undefined && !isOwn && this.#heirWaits(index, proposed)) holding.handOver()
+      if (holding.phase !== phase) movedKeys += holding.shard?.keys.size ?? 0
     }
     this.#releaseClaims()
-    if (names.size > 0) discovery.feed({ type: 'claimSet', set: `the shards of '${this.kind.name}'`, names })
+    if (unclaimed.length > 0 && this.#mayClaim()) this.#claim(unclaimed)
+  }
+
+  #claim(holdings: readonly Holding[]): void {
+    const { name } = this.kind
+    const names = new Map(holdings.map((holding) => [holding.claim(), `greenroom keys ${name} ${holding.index}`]))
+    this.runtime.discovery.feed({ type: 'claimSet', set: `the shards of '${name}'`, names })
   }
 
   #mayClaim(): boolean {
-    const isListening = this.runtime.discovery.now() < this.#listensUntil
-    const mustWait = this.#isRefused || (isListening && this.#peers.values().some(({ report }) => report === undefined))
+    const mayClaim = !this.#isRefused && this.hasMetPeers
     this.#isRefused = false
-    if (mustWait) this.#recheckLater()
-    return !mustWait
+    if (!mayClaim) this.#recheckLater()
+    return mayClaim
   }
 
   /** The arbiter may grant the shard to any owner that waits, so none of those may have older code than the heir needs. */
@@ -313,7 +325,7 @@ export class Owner implements Holder, Reporter {
       this.runtime.scope.runInStartContext(() => holding.drop())
       if (!hasKeys) continue
       const ended = holding.closed.then(() => void claimedWork.delete(work))
-      const work = { id: holding.claimId, name: `a shard of ${this.kind.name}`, ended }
+      const work = { id: holding.claimId, name: `shards of ${this.kind.name}`, ended }
       claimedWork.add(work)
     }
   }

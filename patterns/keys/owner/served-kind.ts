@@ -78,7 +78,6 @@ export class ServedKind implements DrainParticipant {
     if (count === 0) return
     const keys = count === 1 ? '1 key' : `${count} keys`
     areaLog('keys').warn(`no other owner has taken ${keys} of '${kind.name}', whose state ends with this actor`)
-    this.owner.status = 'draining'
     for (const holding of holdings) holding.handOver()
     await Promise.all(holdings.map(async ({ closed }) => await closed))
   }
