@@ -14,8 +14,8 @@ export interface DrainParticipant {
   readonly drainMs?: number
   /** Whether every orderly end must be a drain, because the actor has state to hand over. */
   readonly isRequired?: boolean
-  /** Step 1: ends work that no caller would end, and waits for the rest of it. */
-  onBegin?(): Promise<void>
+  /** Step 1: ends work that no caller would end, and waits for the rest of it. @param ms the drain time */
+  onBegin?(ms: number): Promise<void>
   /** Steps 2 and 4: calls that it serves outside the actor's `rpc`. They count as the actor's own. */
   readonly calls?: ServedCalls
   /** After step 5: ends work that the calls needed. @param leftMs the rest of the drain time */

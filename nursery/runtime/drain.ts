@@ -209,7 +209,7 @@ export class Drain {
     const hasFinished = await this.#spend('draining its calls', async () => {
       await Promise.all([
         ...[...silent].map(async (id) => await this.#notify(id, false).then(() => silent.delete(id))),
-        ...[...this.participants].map(async (participant) => await participant.onBegin?.()),
+        ...[...this.participants].map(async (participant) => await participant.onBegin?.(this.#ms())),
       ])
       await this.#untilAnswered(begun)
     })

@@ -27,11 +27,9 @@ export const shardedKeys: Feature = {
     serve(KEYS_ROUTES, (runtime: ActorRuntime, _peer, kind, seen) =>
       servedKind(runtime, kind).owner.routes(seen as number),
     ),
-    serve(
-      KEYS_REPORT,
-      (runtime: ActorRuntime, peer, kind, report, wanted) =>
-        servedKinds.of(runtime)?.get(kind)?.owner.onReport(peer, report, wanted) ?? null,
-    ),
+    serve(KEYS_REPORT, async function* (runtime: ActorRuntime, peer, kind, report, wanted) {
+      yield* servedKinds.of(runtime)?.get(kind)?.owner.onReport(peer, report, wanted) ?? []
+    }),
     serve(KEYS_PROBE, (runtime: ActorRuntime, _peer, probe) =>
       keyClients.of(runtime)?.probes.receive(probe, (path) => waitsOf(runtime, path)),
     ),

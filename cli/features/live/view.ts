@@ -1,5 +1,6 @@
 import { askAll } from '../../../nursery/inspect/ask-all.ts'
 import { type ActorVitals, type MemberSnapshot, readVitals } from '../../../observe.ts'
+import { groupOf, SHARDS } from '../../../patterns/keys/kind/kind.ts'
 import { MAP_PREFIX } from '../../../patterns/live/entries.ts'
 import { readLiveStats, showLiveStats } from '../../../telemetry/live-stats.ts'
 import type { MeshView } from '../../kit/mesh/mesh-view.ts'
@@ -9,8 +10,6 @@ import { type Finding, warning } from '../../kit/views/finding.ts'
 import type { LiveRow } from './messages.ts'
 
 /** The group of a sharded kind's owners is this, followed by its name. */
-const KEYS_PREFIX = 'keys:'
-const SHARDS = 128
 
 /** Shows sharded keys, presence and shared maps. */
 export const liveView: FeatureView = {
@@ -53,7 +52,7 @@ async function checkShards(meshView: MeshView, timeoutMs: number): Promise<Findi
     const what = `${SHARDS - owned} of the ${SHARDS} shards of '${visible(name)}' have no owner that answers, so calls to their keys wait`
     return [warning('shards', what, "if that lasts, run 'greenroom arbiter': an owner needs an arbiter for its shards")]
   }
-  return (await Promise.all(membersByName(meshView, KEYS_PREFIX).map(check))).flat()
+  return (await Promise.all(membersByName(meshView, groupOf('')).map(check))).flat()
 }
 
 /** The members of each group with this prefix, by the rest of its name. */

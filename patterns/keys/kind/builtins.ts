@@ -1,7 +1,7 @@
 import * as option from '../../../node/input/option-types.ts'
 import { defineBuiltin, returns, rightTo, unchecked } from '../../../rpc/functions/define-builtin.ts'
 import type { CycleProbe } from '../../cycles/probes.ts'
-import type { Report, ReportAnswer } from './messages.ts'
+import type { Report } from './messages.ts'
 
 const kind = option.string(64)
 
@@ -23,12 +23,14 @@ export const KEYS_ROUTES = defineBuiltin({
 })
 
 /**
- * From one owner to another. Returns the other's report, and its offers for the shards in `wanted`. Null if it owns no such kind.
+ * From one owner to another. Streams the encoding of `{ report, offers }` in pieces: the other's report, and its offers for
+ * the shards in `wanted`. Nothing if it owns no such kind.
  *
  * @needs `call` of the whole kind
  */
 export const KEYS_REPORT = defineBuiltin({
   name: 'keysReport',
+  kind: 'stream',
   // The answer has the state of keys.
   needs: ([name]) => [rightTo('call', typeof name === 'string' ? `${name}#*` : undefined)],
   args: [
@@ -36,7 +38,7 @@ export const KEYS_REPORT = defineBuiltin({
     ['report', unchecked<Report>()],
     ['wanted', unchecked<readonly number[]>()],
   ],
-  result: returns<ReportAnswer | null>(),
+  result: returns<Uint8Array>(),
 })
 
 /** Like `entityProbe`, for sharded keys. */

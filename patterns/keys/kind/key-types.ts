@@ -2,8 +2,8 @@ import type { FencingToken } from '../../../discovery/arbiter/fencing-token.ts'
 import type { Milliseconds } from '../../../node/scopes/times.ts'
 import type { Nursery } from '../../../nursery/nursery.ts'
 import type { CallOptions } from '../../../rpc/caller/call-options.ts'
-import type { DeferredStream } from '../../../rpc/caller/deferred-stream.ts'
 import type { ArgumentSchemas, ExposedModule } from '../../../rpc/functions/exposed.ts'
+import type { ServiceStream } from '../../service/service.ts'
 
 /** A function of a sharded kind. It gets the key's state first. An `async function*` streams. */
 // oxlint-disable-next-line typescript/no-explicit-any
@@ -74,7 +74,7 @@ export interface Sharded<State> extends ExposedModule {
 export type KeyResult<Result> = [Result] extends [never]
   ? Promise<never>
   : [Result] extends [AsyncIterable<infer Item>]
-    ? DeferredStream<Item>
+    ? ServiceStream<Item>
     : Promise<Awaited<Result>>
 
 /** Calls one key, at whichever actor owns it. */

@@ -6,6 +6,7 @@ import { wallTime } from '../../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import type { Kind } from '../kind/kind.ts'
 import type { Offer, Parcel, Phase, ShardReport } from '../kind/messages.ts'
+import type { Patience } from './key.ts'
 import { Shard } from './shard.ts'
 import { lastOffer, Succession } from './succession.ts'
 
@@ -14,6 +15,7 @@ export interface Holder {
   readonly runtime: ActorRuntime
   readonly kind: Kind
   readonly counts: { moves: number; losses: number }
+  readonly patience: Patience
   /** Gives up a claim with the next review. */
   release(claimId: number): void
   reviewSoon(): void
@@ -76,11 +78,19 @@ export class Holding {
 
   /** Ends `taking`, and serves the keys. */
   open(): void {
-    const { runtime, kind } = this.#holder
+    const { runtime, kind, patience } = this.#holder
     const { discovery, scope: actor, self } = runtime
     const { claimId } = this
     const isHeld = (): boolean => holds(discovery.state, claimId, discovery.now())
-    this.shard = new Shard({ kind, actor, actorName: self.name, token: this.#token!, parcel: this.#inherit(), isHeld })
+    this.shard = new Shard({
+      kind,
+      actor,
+      actorName: self.name,
+      patience,
+      token: this.#token!,
+      parcel: this.#inherit(),
+      isHeld,
+    })
     this.phase = 'open'
     this.offers.clear()
     this.succession.parcel = undefined

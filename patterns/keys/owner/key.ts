@@ -13,10 +13,18 @@ import { KeyNursery, Life, type LivingKey } from './life.ts'
 
 /** Default `idleMs`. @limit Option */
 const KEY_IDLE_MS = 120_000
+/** When a key moves or its task fails, its running call has this long. It is then cancelled, and throws `KEY_MOVED`. @limit Live state */
+export const KEY_CALL_MS = 5_000
 /** The time of a key's `close`. After that, its state is lost. @limit Live state */
 const KEY_CLOSE_MS = 5_000
 /** Calls that wait for one key. More throw. @limit Live state */
 const MAX_CALLS_OF_KEY = 100_000
+
+/** Each is cancelled when a drain can no longer wait for that. One key must not cost the others of its shard their state. */
+export interface Patience {
+  readonly forTasks: CancelScope
+  readonly forClose: CancelScope
+}
 
 /** The shard that a key is open in. */
 export interface KeyHome {
@@ -27,6 +35,7 @@ export interface KeyHome {
   readonly closed: ClosedKeys
   /** The reason with which keys close. */
   readonly closing: Cancelled
+  readonly patience: Patience
   /** Whether its keys close for good. */
   readonly isEnding: boolean
   onBusy(): void
@@ -98,7 +107,7 @@ export class Key implements LivingKey {
     try {
       life.state = await this.#runOpen(life)
     } catch (error) {
-      await life.stop(home.closing)
+      await life.stop(home.closing, home.patience.forTasks)
       this.life = undefined
       throw error
     }
@@ -116,7 +125,10 @@ export class Key implements LivingKey {
   }
 
   onNurseryEnd(life: Life): void {
-    void this.#home.actor.runInStartContext(async () => await this.#closeIf(() => this.life === life))
+    const { actor, closing } = this.#home
+    // The running call may be waiting for the task that has failed.
+    const timer = startMeshTimer(KEY_CALL_MS, () => life.cancel(closing))
+    void actor.runInStartContext(async () => await this.#closeIf(() => this.life === life).then(() => stopTimer(timer)))
   }
 
   async #runOpen(life: Life): Promise<unknown> {
@@ -155,7 +167,7 @@ export class Key implements LivingKey {
     const onDue = (): void => {
       const leftMs = this.#leftMs(life)
       if (leftMs > 0) this.#closeWhenIdle(life, leftMs)
-      else this.onNurseryEnd(life)
+      else void this.#home.actor.runInStartContext(async () => await this.#closeIf(() => this.life === life))
     }
     // A timer keeps its context, which must not be that of the first call.
     this.#idleTimer = this.#home.actor.runInStartContext(() => startTimer(afterMs, onDue))
@@ -190,7 +202,7 @@ export class Key implements LivingKey {
     const home = this.#home
     stopTimer(this.#idleTimer)
     const wasOpen = home.isEnding && !life.isSpent
-    await life.stop(home.closing)
+    await life.stop(home.closing, home.patience.forTasks)
     try {
       home.closed.keep(this.name, await this.#runClose(life.state), wasOpen)
     } catch (error) {
@@ -201,14 +213,14 @@ export class Key implements LivingKey {
   }
 
   async #runClose(state: unknown): Promise<unknown> {
-    const { kind, actor, closing } = this.#home
+    const { kind, actor, closing, patience } = this.#home
     // The actor may be cancelled, and `close` must still be able to work.
     const scope = new KeyClosing(CancelScope.beside(actor))
     try {
       const handed = scope.runInStartContext(() => kind.close(state))
       if (!(handed instanceof Promise)) return handed
       const boxed = handed.then((value: unknown) => ({ value }))
-      const inTime = await waitAtMost(KEY_CLOSE_MS, boxed, { timer: startMeshTimer })
+      const inTime = await waitAtMost(KEY_CLOSE_MS, boxed, { timer: startMeshTimer, scopes: [patience.forClose] })
       if (inTime === undefined) throw new DeadlineExceeded(KEY_CLOSE_MS)
       return inTime.value
     } finally {

@@ -13,7 +13,7 @@ import { KeyTask } from '../kind/key-scopes.ts'
 
 /** A closing key waits this long for its cancelled calls and streams. @limit Internal */
 const CALLS_END_MS = 1_000
-/** It waits this long for its cancelled tasks, and then warns and closes. @limit Live state */
+/** A closing key waits this long for its cancelled tasks, or for 70% of a drain. It then warns and closes. @limit Live state */
 // Callers wait longer for the next owner.
 const KEY_TASKS_END_MS = 20_000
 
@@ -78,20 +78,21 @@ export class Life extends CancelScope {
     super.cancel(reason)
   }
 
-  /** Cancels all that the key has begun, and waits for it. Never rejects. */
-  async stop(reason: Cancelled): Promise<void> {
+  /** Cancels all that the key has begun, and waits for it. Never rejects. @param patience its cancel ends the wait */
+  async stop(reason: Cancelled, patience: CancelScope): Promise<void> {
     this.cancel(reason)
     // The wait is most of the cost of a key's move.
-    if (!this.#wasIdle) await this.#untilEnded()
+    if (!this.#wasIdle) await this.#untilEnded(patience)
     this.end()
   }
 
-  async #untilEnded(): Promise<void> {
+  async #untilEnded(patience: CancelScope): Promise<void> {
     const { shown } = this.#key
     const ended = endLeftWork(shown, this).then(() => true)
     const timer = startMeshTimer
     if (this.#functions?.size) await waitAtMost(CALLS_END_MS, Promise.allSettled(this.#functions), { timer })
-    const haveTasksEnded = await waitAtMost(KEY_TASKS_END_MS, ended, { timer })
+    // Only the end of the patience rejects.
+    const haveTasksEnded = await waitAtMost(KEY_TASKS_END_MS, ended, { timer, scopes: [patience] }).catch(() => false)
     if (!haveTasksEnded || this.#functions?.size)
       warnRarely(
         this.top,

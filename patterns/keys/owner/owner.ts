@@ -9,7 +9,7 @@ import { warnRarely } from '../../../node/actor/warn-rarely.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { GreenroomError } from '../../../node/errors/errors.ts'
 import * as v from '../../../node/input/shapes.ts'
-import { currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { stopTimer } from '../../../node/scopes/clock.ts'
 import { type MeshTimer, startMeshTimer } from '../../../node/scopes/mesh-clock.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
@@ -18,7 +18,7 @@ import { groupOf, type Kind, refusalOfArbiter, SHARDS } from '../kind/kind.ts'
 import { type Offer, REPORT, type Report, type ReportAnswer, WANTED } from '../kind/messages.ts'
 import { bytesOf } from './closed-keys.ts'
 import { type Holder, Holding } from './holding.ts'
-import { malformed, Peer, type Reporter } from './peers.ts'
+import { malformed, Peer, piecesOf, type Reporter } from './peers.ts'
 import { type Candidate, candidatesAmong, proposeOwner } from './placement.ts'
 
 /** A new holder waits this long for a silent owner that has promised the shard's state. @limit Internal */
@@ -38,6 +38,7 @@ export class Owner implements Holder, Reporter {
   readonly kind: Kind
   readonly holdings: readonly Holding[]
   readonly counts = { moves: 0, losses: 0 }
+  readonly patience = { forTasks: new CancelScope(), forClose: new CancelScope() }
   report: Report
   status: Report['status'] = 'starting'
   readonly #peers = new Map<string, Peer>()
@@ -104,7 +105,7 @@ export class Owner implements Holder, Reporter {
   }
 
   /** Serves `keysReport`. */
-  onReport(peerId: string, sent: unknown, wanted: unknown): ReportAnswer {
+  onReport(peerId: string, sent: unknown, wanted: unknown): Iterable<Uint8Array> {
     const peer = this.#peers.get(peerId)
     if (peer === undefined)
       throw new GreenroomError('NO_MEMBER', 'the caller is not yet known as an owner of these keys')
@@ -118,7 +119,7 @@ export class Owner implements Holder, Reporter {
       offers.push({ index, offer })
       for (const key of offer.parcel?.keys ?? []) bytes += bytesOf(key)
     }
-    return { report: this.report, offers }
+    return piecesOf({ report: this.report, offers })
   }
 
   wantedOf({ record, report }: Peer): number[] {

@@ -8,13 +8,15 @@ import * as v from '../../../node/input/shapes.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { isNotGranted } from '../../../rpc/access/decide.ts'
-import { ask } from '../../../rpc/functions/define-builtin.ts'
+import { decode, encode } from '../../../rpc/codec/codec.ts'
+import { askStream } from '../../../rpc/functions/define-builtin.ts'
 import { KEYS_REPORT } from '../kind/builtins.ts'
 import { type Report, REPORT_ANSWER, type ReportAnswer } from '../kind/messages.ts'
 
 /** The first and the longest wait before a report is sent again. @limit Internal, with MAX_RESEND_MS */
 const RESEND_MS = 25
 const MAX_RESEND_MS = 1_000
+const PIECE_BYTES = 256 * 1024
 
 /** The owner on this side. */
 export interface Reporter {
@@ -71,11 +73,21 @@ export class Peer {
   async #send(): Promise<void> {
     const { runtime, kind, report } = this.#reporter
     const portal = runtime.rpc.portal(targetOf(runtime.discovery.directory.get(this.record.peerId) ?? this.record))
-    const sent = await ask(portal, KEYS_REPORT, kind.name, report, this.#reporter.wantedOf(this))
-    const answer = sent === null ? null : v.read(REPORT_ANSWER, sent, malformed)
+    const pieces: Uint8Array[] = []
+    for await (const piece of askStream(portal, KEYS_REPORT, kind.name, report, this.#reporter.wantedOf(this))) {
+      pieces.push(piece)
+      this.heardAt = runtime.discovery.now()
+    }
+    const answer = pieces.length === 0 ? null : v.read(REPORT_ANSWER, decode(Buffer.concat(pieces)), malformed)
     this.#reporter.onAnswer(this, report, answer)
     if (this.#reporter.wantedOf(this).length > 0) this.tell()
   }
+}
+
+/** A parcel may be larger than any value that a call can carry. */
+export function* piecesOf(answer: ReportAnswer): Generator<Uint8Array> {
+  const bytes = encode(answer)
+  for (let at = 0; at < bytes.length; at += PIECE_BYTES) yield bytes.subarray(at, at + PIECE_BYTES)
 }
 
 export function malformed(why: string): ProtocolError {

@@ -155,8 +155,8 @@ async function openForStream(request: KeyRequest): Promise<void> {
   request.key.unlock()
 }
 
-function isCutOff({ shard }: KeyRequest): boolean {
-  return !shard.isHeld() || shard.isEnding
+function isCutOff({ shard, key }: KeyRequest): boolean {
+  return !shard.isHeld() || key.life?.cancelled !== false
 }
 
 function moved({ shard, key }: KeyRequest, what: string): GreenroomError {

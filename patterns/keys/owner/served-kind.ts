@@ -2,6 +2,7 @@ import { areaLog } from '../../../node/actor/log.ts'
 import { pollUntil } from '../../../node/async/poll-until.ts'
 import { type GreenroomError, LimitExceeded } from '../../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { startRealTimer } from '../../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import type { DrainParticipant } from '../../../nursery/runtime/drain-participant.ts'
 import { Task } from '../../../rpc/callee/task.ts'
@@ -21,6 +22,9 @@ export const MAX_OPEN_KEYS = 100_000
 export const MAX_CLOSED_KEY_BYTES = 256 * 1024 * 1024
 /** The drain of an owner of keys that has no `drainMs`. @limit Live state */
 const KEYS_DRAIN_MS = 10_000
+/** The parts of a drain by which the tasks of keys must have ended, and their `close`. The rest is for the parcels. */
+const TASKS_SHARE = 0.7
+const CLOSE_SHARE = 0.9
 /** Admitted calls that an owner remembers. The successor of a forgotten one is sent again. */
 const ADMITTED_SLOTS = 16_384
 
@@ -54,8 +58,10 @@ export class ServedKind implements DrainParticipant {
   }
 
   /** Hands over all shards. The last owner keeps them, because the calls that the drain awaits may need them. */
-  async onBegin(): Promise<void> {
+  async onBegin(ms: number): Promise<void> {
     const { owner } = this
+    this.#cancelAfter(TASKS_SHARE * ms, owner.patience.forTasks)
+    this.#cancelAfter(CLOSE_SHARE * ms, owner.patience.forClose)
     owner.status = 'draining'
     owner.reviewSoon()
     this.userCode = `the hand-over of the keys of '${owner.kind.name}'`
@@ -80,6 +86,11 @@ export class ServedKind implements DrainParticipant {
     areaLog('keys').warn(`no other owner has taken ${keys} of '${kind.name}', whose state ends with this actor`)
     for (const holding of holdings) holding.handOver()
     await Promise.all(holdings.map(async ({ closed }) => await closed))
+  }
+
+  #cancelAfter(ms: number, patience: CancelScope): void {
+    const timer = startRealTimer(ms, () => patience.cancel('the drain time is nearly over'))
+    this.owner.runtime.atEnd(() => clearTimeout(timer))
   }
 
   /** Takes a call only after the one that its caller has sent before it. Large arguments or an interceptor can delay that. */

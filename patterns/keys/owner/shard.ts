@@ -9,15 +9,13 @@ import { startMeshTimer } from '../../../node/scopes/mesh-clock.ts'
 import type { Kind } from '../kind/kind.ts'
 import type { Parcel } from '../kind/messages.ts'
 import { ClosedKeys } from './closed-keys.ts'
-import { Key, type KeyHome } from './key.ts'
-
-/** At a move, a key's running call has this long. It is then cancelled, and throws `KEY_MOVED`. @limit Live state */
-const KEY_MOVE_MS = 5_000
+import { Key, KEY_CALL_MS, type KeyHome, type Patience } from './key.ts'
 
 export interface ShardOptions {
   readonly kind: Kind
   readonly actor: CancelScope
   readonly actorName: string
+  readonly patience: Patience
   readonly token: FencingToken
   /** What it begins with. */
   readonly parcel: Omit<Parcel, 'token'>
@@ -33,6 +31,7 @@ export class Shard implements KeyHome {
   readonly closed: ClosedKeys
   readonly keys = new Map<string, Key>()
   readonly closing: Cancelled
+  readonly patience: Patience
   readonly isHeld: () => boolean
   lostAt: number | undefined
   #takes: 'all' | 'nested' | 'none' = 'all'
@@ -40,9 +39,10 @@ export class Shard implements KeyHome {
   #busyKeys = 0
   #onQuiet: (() => void) | undefined
 
-  constructor({ kind, actor, actorName, token, parcel, isHeld }: ShardOptions) {
+  constructor({ kind, actor, actorName, patience, token, parcel, isHeld }: ShardOptions) {
     this.kind = kind
     this.actor = actor
+    this.patience = patience
     this.token = token
     this.isHeld = isHeld
     this.closed = new ClosedKeys(kind, parcel.keys)
@@ -104,7 +104,7 @@ export class Shard implements KeyHome {
     if (this.#busyKeys === 0) return
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#onQuiet = resolve
-    await waitAtMost(KEY_MOVE_MS / 2, promise, { timer: startMeshTimer })
+    await waitAtMost(KEY_CALL_MS / 2, promise, { timer: startMeshTimer })
   }
 
   async #reopen(key: Key): Promise<void> {

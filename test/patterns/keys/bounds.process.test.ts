@@ -49,6 +49,18 @@ test('an owner refuses a new key beyond the bytes of its closed ones, and evicts
   expect(await mesh.act(() => large.get(KEYS[0]!).run(size))).toBe(state.length)
 })
 
+test('a state that is larger than the value of a call moves too', async () => {
+  const size = (bytes: number) => bytes
+  const close = () => new Uint8Array(80e6)
+  const huge = sharded(import.meta, 'huge', { size }, { open: (_key, handed) => handed?.length ?? 0, close })
+  await using mesh = await openTestMesh({ profile: 'wan' })
+  const a = await mesh.startActor('a', { modules: [huge], drainMs: deadline(10_000) })
+  await mesh.act(() => huge.get('one').run(size))
+  await mesh.startActor('b', { modules: [huge] })
+  await a.leave()
+  expect(await mesh.act(() => huge.get('one').run(size))).toBe(80e6)
+})
+
 test('under grants, a right covers every key, and an owner gets state only with the right to the whole kind', async () => {
   const lines = captureLogs()
   const { counters, witness } = declareCounters()

@@ -17,6 +17,7 @@ import {
 } from '../../../index.ts'
 import { discovery } from '../../../observe.ts'
 import { fakeClock, openTestMesh } from '../../../testing/index.ts'
+import { advanceUntil } from '../../support/advance-until.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -304,6 +305,22 @@ describe('a key', () => {
     await eventually('it has closed', () => witness.open.size === 0)
     expect(lines).toEqual([expect.stringMatching(/'one'.*boom/)])
     expect(await mesh.act(() => counters.get('one').run(add))).toBe(2)
+  })
+
+  test('cuts off a call that still waits 5 s after its task has failed', async () => {
+    captureLogs()
+    async function depend({ context }: Counter): Promise<void> {
+      context.nursery.start(() => Promise.reject(new Error('boom')))
+      await hang()
+    }
+    const { counters } = declareCounters({ depend })
+    using clock = fakeClock({ mesh: true })
+    await using mesh = await openTestMesh({ modules: [counters] })
+    await mesh.act(() => counters.get('one').run(add))
+    const stuck = failureOf(mesh.act(() => counters.get('one').run(depend)))
+    const behind = mesh.act(() => counters.get('one').run(add))
+    await advanceUntil(clock, 'the next call has run', behind)
+    expect([await stuck, await behind]).toMatchObject([{ code: 'KEY_MOVED' }, 2])
   })
 
   test('gets lostAt after a close that has called a key, which it may only do detached', async () => {

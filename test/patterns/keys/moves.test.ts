@@ -7,6 +7,7 @@ import { advanceUntil } from '../../support/advance-until.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
+import { deadline } from '../../support/headroom.ts'
 import {
   add,
   captureLogs,
@@ -179,6 +180,39 @@ describe('in an orderly move', () => {
     await left
     expect(await stuck).toMatchObject({ code: 'KEY_MOVED', message: expect.stringContaining('may have run') })
     expect(await behind).toBe(2)
+  })
+
+  test('a task that ignores its cancel costs no state in a drain', async () => {
+    const lines = captureLogs()
+    const { promise: stubborn, resolve } = Promise.withResolvers<void>()
+    const onOpen = ({ key, context }: Counter) => key === 'key-0' && context.nursery.start(() => stubborn)
+    const { counters } = declareCounters({}, { onOpen })
+    await using mesh = await openTestMesh()
+    using _release = { [Symbol.dispose]: resolve }
+    const a = await mesh.startActor('a', { modules: [counters], drainMs: deadline(1_000) })
+    await addAll(mesh, counters)
+    const b = await mesh.startActor('b', { modules: [counters] })
+    const left = a.leave()
+    await eventually('b has all shards', async () => (await statsOf(b)).shards === 128)
+    resolve()
+    await left
+    expect(await lookAll(mesh, counters)).toMatchObject(KEYS.map(() => ({ count: 1, lostAt: undefined })))
+    expect(lines).toContainEqual(expect.stringMatching(/'key-0'.*ignores the cancel/))
+  })
+
+  test('a close that hangs costs only its own state in a drain', async () => {
+    const lines = captureLogs()
+    let isStuck = true
+    const close = ({ key, count }: Counter) => (key === 'key-0' && isStuck ? hang().then(() => count) : count)
+    const { counters } = declareCounters({}, { close })
+    await using mesh = await openTestMesh()
+    const a = await mesh.startActor('a', { modules: [counters], drainMs: 4_000 })
+    await addAll(mesh, counters)
+    await mesh.startActor('b', { modules: [counters] })
+    await a.leave()
+    isStuck = false
+    expect(await addAll(mesh, counters)).toEqual(KEYS.map((key) => (key === 'key-0' ? 1 : 2)))
+    expect(lines).toEqual([expect.stringMatching(/ERROR.*'key-0'.*drain time/)])
   })
 
   test('the last owner ends its streams, closes its keys and says how many end', async () => {
