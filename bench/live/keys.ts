@@ -1,5 +1,6 @@
 // Prints what sharded keys cost, and how long they pause, in profile `lan`: node bench/live/keys.ts [costs] [pauses]
-import { type ChildProcess, fork } from 'node:child_process'
+// The pauses need the superuser, for a network namespace.
+import { type ChildProcess, fork, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdir, mkdtempDisposable, writeFile } from 'node:fs/promises'
@@ -7,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { expose, getArbiter, mapConcurrent, openNursery, type Portal, run, service, sharded } from '../../index.ts'
+import { makeNetwork } from '../../test/hosts/support/network.ts'
 import { cpuUs, heapBytes, report } from '../short-streams.ts'
 import { median } from '../timing/statistics.ts'
 
@@ -112,8 +114,17 @@ async function longestPause(keys: string[], event: () => Promise<unknown>): Prom
   return state.longestMs / 1_000
 }
 
-const PORTS = [47_101, 47_102, 47_103, 47_104]
-const MESH = { mesh: 'keys', profile: 'lan', join: PORTS.slice(0, 3).map((port) => `127.0.0.1:${port}`) } as const
+const PORTS = [4001, 4002, 4003]
+const ADDRESS = process.env['KEYS_ADDRESS']
+const MESH = { mesh: 'keys', profile: 'lan', join: PORTS.map((port) => `${ADDRESS}:${port}`) } as const
+
+/** Electors need an address beyond the loopback interface. */
+async function measureInNamespace(): Promise<void> {
+  using network = makeNetwork(1)
+  const { command, address } = network.hosts[0]!
+  const [ip, ...args] = [...command, process.execPath, import.meta.filename, 'pauses']
+  await once(spawn(ip!, args, { env: { ...process.env, KEYS_ADDRESS: address }, stdio: 'inherit' }), 'exit')
+}
 
 async function measurePauses(): Promise<void> {
   await using folder = await mkdtempDisposable(join(tmpdir(), 'greenroom-keys-'))
@@ -124,7 +135,7 @@ async function measurePauses(): Promise<void> {
   }
   await writeFile(env.GREENROOM_SECRET_FILE, randomBytes(32).toString('hex'), { mode: 0o600 })
   Object.assign(process.env, env)
-  const owners = await Promise.all(PORTS.slice(0, 3).map((port, at) => startOwner(folder.path, `${at}`, port)))
+  const owners = await Promise.all(PORTS.map((port, at) => startOwner(folder.path, `${at}`, port)))
   const measure = async (): Promise<void> => {
     await forEach(keysUpTo(3 * MOVED_KEYS), 64, (key) => counters.get(key).run(fill))
     await delay(5_000)
@@ -132,7 +143,7 @@ async function measurePauses(): Promise<void> {
     const arbiter = Number((await getArbiter()).portal.name)
     const other = (arbiter + 1) % 3
     const stop = async (): Promise<unknown> => owners[other]!.kill() && (await once(owners[other]!, 'exit'))
-    report(`seconds of pause at a move of about ${MOVED_KEYS} keys of 1 KB`, await longestPause(probes, stop), 0.5)
+    report(`ms of pause at a move of about ${MOVED_KEYS} keys of 1 KB`, 1_000 * (await longestPause(probes, stop)), 500)
     owners[other] = await startOwner(folder.path, `${other}`, PORTS[other]!)
     for (const [at, what, target] of [
       [other, 'an owner', 15],
@@ -154,12 +165,12 @@ async function own(name: string, port: string): Promise<void> {
     process.send!('ready')
     await openNursery(async ({ signal }) => await once(process, 'disconnect', { signal }))
   }
-  await run(main, { ...MESH, name, listen: [`127.0.0.1:${port}`], modules: [counters], logLevel: 'error' })
+  await run(main, { ...MESH, name, listen: [`${ADDRESS}:${port}`], modules: [counters], logLevel: 'error' })
 }
 
 if (import.meta.main) {
   const parts = process.argv.length > 2 ? process.argv.slice(2) : ['costs', 'pauses']
   if (parts[0] === 'owner') await own(parts[1]!, parts[2]!)
   if (parts.includes('costs')) await run(measureCosts, { profile: 'lan' })
-  if (parts.includes('pauses')) await measurePauses()
+  if (parts.includes('pauses')) await (ADDRESS === undefined ? measureInNamespace() : measurePauses())
 }

@@ -68,7 +68,7 @@ export class Routes {
       const refusal = refusalOfArbiter(discovery, this.#kind)
       if (refusal !== undefined) throw refusal
       if (now() >= until) throw this.#noOwnerError(cause)
-      await this.#untilRouted(shard, scope, until - now())
+      await this.#untilRouted(shard, scope, Math.max(0, until - now()))
     }
   }
 

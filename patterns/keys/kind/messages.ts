@@ -19,8 +19,8 @@ export interface Report {
   readonly version: number
   /** Its name and host. */
   readonly label: string
-  /** Only a `ready` owner gets shards. */
-  readonly status: 'starting' | 'ready' | 'draining'
+  /** Only a `ready` owner gets shards. A `stopping` one cannot wait for the arbiter, so its heirs take its parcels now. */
+  readonly status: 'starting' | 'ready' | 'draining' | 'stopping'
   readonly shards: readonly ShardReport[]
 }
 
@@ -76,7 +76,7 @@ export const REPORT: v.Shape<Report> = v.object({
   serial: v.count,
   version: v.count,
   label: v.text(1, 1_024),
-  status: v.oneOf('starting', 'ready', 'draining'),
+  status: v.oneOf('starting', 'ready', 'draining', 'stopping'),
   shards: v.list(v.object({ phase, token: v.nullable(token), hasParcel: v.boolean }), SHARDS, SHARDS),
 })
 

@@ -15,7 +15,7 @@ import { type MeshTimer, startMeshTimer } from '../../../node/scopes/mesh-clock.
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import type { RouteTable } from '../kind/builtins.ts'
 import { groupOf, type Kind, refusalOfArbiter, SHARDS } from '../kind/kind.ts'
-import { type Offer, REPORT, type Report, type ReportAnswer, WANTED } from '../kind/messages.ts'
+import { type Offer, type Phase, REPORT, type Report, type ReportAnswer, WANTED } from '../kind/messages.ts'
 import { bytesOf } from './closed-keys.ts'
 import { type Holder, Holding } from './holding.ts'
 import { malformed, Peer, piecesOf, type Reporter } from './peers.ts'
@@ -62,6 +62,7 @@ export class Owner implements Holder, Reporter {
     this.#listensUntil = discovery.now() + discovery.state.profile.lease
     runtime.atEnd(discovery.onEvent((event) => this.#onEvent(event)))
     scope.onCancel(() => this.#stop())
+    this.patience.forTasks.onCancel(() => this.setStatus('stopping'))
     this.#readPeers()
   }
 
@@ -69,7 +70,11 @@ export class Owner implements Holder, Reporter {
   join(): void {
     if (this.status !== 'starting') return
     this.runtime.discovery.metadata.join(groupOf(this.kind.name))
-    this.status = 'ready'
+    this.setStatus('ready')
+  }
+
+  setStatus(status: Report['status']): void {
+    this.status = status
     this.reviewSoon()
   }
 
@@ -81,7 +86,17 @@ export class Owner implements Holder, Reporter {
 
   /** Whether another owner may still take this one's shards. */
   get hasHeir(): boolean {
-    return this.#peers.values().some(({ report }) => report !== null && report?.status !== 'draining')
+    return this.#peers.values().some(({ report }) => report !== null && !isLeaving(report))
+  }
+
+  /** Whether the state of all its shards is with other owners. */
+  get hasHandedOver(): boolean {
+    const isKept = (index: number): boolean =>
+      this.#peers.values().some(({ report }) => report?.status === 'ready' && report.shards[index]!.hasParcel)
+    return this.holdings.every(
+      ({ phase, succession, index }) =>
+        phase === 'free' && (!succession.parcel || (this.status === 'stopping' && isKept(index))),
+    )
   }
 
   release(claimId: number): void {
@@ -115,7 +130,7 @@ export class Owner implements Holder, Reporter {
     let bytes = 0
     for (const index of v.read(WANTED, wanted, malformed)) {
       if (bytes >= ANSWER_BYTES) break
-      const offer = this.holdings[index]!.succession.offerTo(report.shards[index]!.token ?? '')
+      const offer = this.holdings[index]!.succession.offerTo(report.shards[index]!.token)
       offers.push({ index, offer })
       for (const key of offer.parcel?.keys ?? []) bytes += bytesOf(key)
     }
@@ -124,17 +139,21 @@ export class Owner implements Holder, Reporter {
 
   wantedOf({ record, report }: Peer): number[] {
     if (report === null) return []
-    const isWanted = ({ phase, offers, index, entry }: Holding): boolean =>
-      phase === 'taking' && !offers.has(record.peerId) && entry.token === this.report.shards[index]!.token
+    const isWanted = ({ phase, offers, index, entry }: Holding): boolean => {
+      if (phase === 'taking') return !offers.has(record.peerId) && entry.token === this.report.shards[index]!.token
+      const theirs = report?.status === 'stopping' ? report.shards[index]! : undefined
+      return isQueued(phase) && !entry.hasParcel && theirs?.phase === 'free' && theirs.hasParcel
+    }
     return this.holdings.filter(isWanted).map(({ index }) => index)
   }
 
   onAnswer(peer: Peer, sent: Report, answer: ReportAnswer | null): void {
     this.#learn(peer, answer?.report ?? null)
     for (const { index, offer } of answer?.offers ?? []) {
-      const holding = this.holdings[index]!
-      if (holding.phase === 'taking' && holding.entry.token === sent.shards[index]!.token)
-        holding.offers.set(peer.record.peerId, offer)
+      const { phase, entry, offers, succession } = this.holdings[index]!
+      if (entry.token !== sent.shards[index]!.token) continue
+      if (phase === 'taking') offers.set(peer.record.peerId, offer)
+      else if (isQueued(phase) && offer.parcel !== null) succession.keep(offer.parcel)
     }
   }
 
@@ -202,6 +221,8 @@ export class Owner implements Holder, Reporter {
     this.#releaseClaims()
     this.#dropUselessParcels()
     this.#publishReport()
+    for (const peer of this.#peers.values())
+      if (peer.report?.status === 'stopping' && this.wantedOf(peer).length > 0) peer.tell()
     this.#publishRoutes()
     this.#watchArbiter()
   }
@@ -217,7 +238,7 @@ export class Owner implements Holder, Reporter {
       const proposed = proposeOwner(candidates, `${this.kind.name} ${index}`, succession.latest?.version ?? 0)
       const isOwn = proposed?.id === self.id
       if (phase === 'free' && isOwn) unclaimed.push(holding)
-      else if ((phase === 'claiming' || phase === 'waiting') && !isOwn) holding.drop()
+      else if (isQueued(phase) && !isOwn) holding.drop()
       else if (movedKeys >= KEYS_A_REVIEW) this.reviewSoon()
       else if (phase === 'taking') this.#openIfAnswered(holding)
       else if (proposed !== undefined && !isOwn && this.#heirWaits(index, proposed)) holding.handOver()
@@ -242,6 +263,7 @@ export class Owner implements Holder, Reporter {
 
   /** The arbiter may grant the shard to any owner that waits, so none of those may have older code than the heir needs. */
   #heirWaits(index: number, heir: Candidate): boolean {
+    if (this.status === 'stopping') return true
     if (this.#peers.get(heir.id)?.report?.shards[index]!.phase !== 'waiting') return false
     const version = Math.min(heir.version, this.report.version)
     return this.#peers
@@ -330,4 +352,12 @@ export class Owner implements Holder, Reporter {
       claimedWork.add(work)
     }
   }
+}
+
+function isQueued(phase: Phase): boolean {
+  return phase === 'claiming' || phase === 'waiting'
+}
+
+function isLeaving(report: Report | undefined): boolean {
+  return report?.status === 'draining' || report?.status === 'stopping'
 }

@@ -62,13 +62,10 @@ export class ServedKind implements DrainParticipant {
     const { owner } = this
     this.#cancelAfter(TASKS_SHARE * ms, owner.patience.forTasks)
     this.#cancelAfter(CLOSE_SHARE * ms, owner.patience.forClose)
-    owner.status = 'draining'
-    owner.reviewSoon()
+    owner.setStatus('draining')
     this.userCode = `the hand-over of the keys of '${owner.kind.name}'`
-    const isHandedOver = (): boolean =>
-      owner.holdings.every(({ phase, succession }) => phase === 'free' && !succession.parcel)
     try {
-      await pollUntil(() => !owner.hasHeir || isHandedOver())
+      await pollUntil(() => !owner.hasHeir || owner.hasHandedOver)
       this.userCode = undefined
     } finally {
       this.#streaming.cancel('the owner of its key stops')
@@ -76,12 +73,12 @@ export class ServedKind implements DrainParticipant {
   }
 
   async onEnd(): Promise<void> {
-    const { holdings, kind } = this.owner
+    const { holdings, kind, hasHandedOver } = this.owner
     const counts = holdings.map(({ shard, succession }) =>
       shard ? shard.keys.size + shard.closed.size : (succession.parcel?.keys.length ?? 0),
     )
     const count = counts.reduce((sum, one) => sum + one)
-    if (count === 0) return
+    if (count === 0 || hasHandedOver) return
     const keys = count === 1 ? '1 key' : `${count} keys`
     areaLog('keys').warn(`no other owner has taken ${keys} of '${kind.name}', whose state ends with this actor`)
     for (const holding of holdings) holding.handOver()

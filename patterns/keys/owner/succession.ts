@@ -28,8 +28,16 @@ export class Succession {
     this.#heir = undefined
   }
 
-  offerTo(token: string): Offer {
-    const prior = [this.latest?.token, this.#previous].find((known) => known !== undefined && known < token) ?? null
+  /** Keeps the parcel of an owner that stops before the arbiter has granted the shard again. */
+  keep(parcel: Parcel): void {
+    this.note(parcel.token, 0, Infinity)
+    this.leave(parcel, -Infinity)
+  }
+
+  /** @param token null for an owner that still waits for the shard */
+  offerTo(token: string | null): Offer {
+    const known = [this.latest?.token, this.#previous]
+    const prior = known.find((one) => one !== undefined && (token === null || one < token)) ?? null
     const parcel = this.parcel?.token === prior ? this.parcel : null
     return { prior, parcel, isWhole: parcel !== null && this.#heir === token }
   }

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { currentActor, shield, sleep } from '../../../index.ts'
+import { currentActor, findActor, shield, sleep } from '../../../index.ts'
 import { cutOff, fakeClock, openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -332,6 +332,26 @@ describe('when an owner is lost', () => {
       before.map(({ owner }) => (owner === 'a' ? lost : { count: 3, lostAt: undefined })),
     )
     expect(witness.twice).toEqual([])
+  })
+
+  test('an owner that leaves while there is no arbiter leaves its state to the next, which gets lostAt', async () => {
+    captureLogs()
+    const { counters } = declareCounters()
+    using clock = fakeClock({ mesh: true })
+    await using mesh = await openTestMesh({ mesh: 'keys', arbiter: { quorum: ['test'] }, profile: 'lan' })
+    const a = await mesh.startActor('a', { modules: [counters], drainMs: deadline(2_000) })
+    const b = await mesh.startActor('b', { modules: [counters] })
+    await untilShared(a, b)
+    await addAll(b, counters)
+    const before = await lookAll(b, counters)
+    {
+      using _partition = cutOff(a, b)
+      a.leave().catch(() => {})
+      await eventually('a has left', async () => (await b.act(() => findActor('a'))) === undefined)
+    }
+    await advanceUntil(clock, 'b has all shards', async () => (await statsOf(b)).shards === 128)
+    const moved = { count: 1, lostAt: expect.any(Number) }
+    expect(await lookAll(b, counters)).toMatchObject(before.map(({ owner }) => (owner === 'a' ? moved : { count: 1 })))
   })
 
   test('an owner that regains a lapsed shard opens its keys with their state and lostAt', async () => {
