@@ -15,6 +15,9 @@ const CODE = {
   guest: 'features/guest/guest-actor',
   history: 'features/history/record-events',
   hosting: 'features/hosting/hosting',
+  keys: 'patterns/keys/owner/owner',
+  keyCalls: 'patterns/keys/caller/client',
+  live: 'patterns/live/local-state',
   metrics: 'features/metrics/serve-metrics',
   observer: 'features/observer/open-observer',
 }

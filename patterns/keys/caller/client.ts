@@ -102,7 +102,7 @@ export class KeyClient {
 
   async #deliver(probe: CycleProbe): Promise<void> {
     const { kind, key } = splitPath(probe.to)
-    const link = this.#routers.get(kind)?.routes.of(shardOf(key))
+    const link = this.#routers.get(kind)?.routes.of(shardOf(key), true)
     // Without a route, the call waits for an owner and not for the key.
     if (link !== undefined) await ask(link.portal, KEYS_PROBE, probe)
   }

@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto'
+import { pause } from '../../../node/async/wait-at-most.ts'
 import { ActorDied, Cancelled, GreenroomError, LimitExceeded, RemoteActorError } from '../../../node/errors/errors.ts'
 import type { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { now } from '../../../node/scopes/clock.ts'
@@ -15,6 +16,9 @@ import { KEY_WAIT_MS, Routes } from './routes.ts'
 
 /** The codes of the refusals after which a call looks for the owner again. */
 const ELSEWHERE: ReadonlySet<unknown> = new Set(['KEY_MOVED', 'DRAINING', 'CANCELLED', 'ACTOR_DIED'])
+
+/** The pause before a stream starts once more, so that a key which keeps failing causes no busy loop. */
+const REOPEN_MS = 50
 
 export interface RoutedCall {
   readonly key: string
@@ -50,7 +54,15 @@ export class Router {
     const shard = shardOf(key)
     // Each key is a caller of its own. Its calls must not wait behind those that a closing shard refuses.
     const place = isStream ? new Place(key) : this.#lines.enter(from === undefined ? key : `${from}\0${key}`)
-    const progress: Progress = { runs: 0, after: 0, waitsUntil: undefined, refusal: undefined, loss: undefined }
+    const isNested = from !== undefined
+    const progress: Progress = {
+      isNested,
+      runs: 0,
+      after: 0,
+      waitsUntil: undefined,
+      refusal: undefined,
+      loss: undefined,
+    }
     try {
       for (;;) {
         const link = this.#linkNow(place, shard, progress)
@@ -62,13 +74,14 @@ export class Router {
         place.onSent(++this.#serial, link)
         const portal = link.begin()
         try {
-          return await call.attempt(portal, [place.serial, progress.after, from !== undefined, key])
+          return await call.attempt(portal, [place.serial, progress.after, isNested, key])
         } catch (error) {
           place.onReturned()
           this.#judge(call, link, scope.cancelled ? error : (link.lossOf(portal) ?? error), progress)
         } finally {
           link.end()
         }
+        if (isStream && progress.runs > 1) await pause(REOPEN_MS, { scopes: [scope] })
       }
     } finally {
       if (!isStream) this.#lines.leave(place)
@@ -76,8 +89,8 @@ export class Router {
   }
 
   /** A call may follow the previous one to its owner, unless it was refused behind that very attempt. */
-  #linkNow({ previous }: Place, shard: number, { after }: Progress): Link | undefined {
-    if (previous === undefined) return this.routes.of(shard)
+  #linkNow({ previous }: Place, shard: number, { after, isNested }: Progress): Link | undefined {
+    if (previous === undefined) return this.routes.of(shard, isNested)
     return previous.serial === after || previous.link?.isSilent === true ? undefined : previous.link
   }
 
@@ -86,7 +99,7 @@ export class Router {
     progress.waitsUntil ??= now() + KEY_WAIT_MS
     if (place.previous !== undefined) return await place.untilPreviousMoves(scope)
     try {
-      await this.routes.find(shard, scope, progress.waitsUntil, progress.refusal)
+      await this.routes.find(shard, progress.isNested, scope, progress.waitsUntil, progress.refusal)
     } catch (error) {
       // `NO_MEMBER` would say that the call has not run.
       throw scope.cancelled ? error : (progress.loss ?? error)
@@ -101,7 +114,7 @@ export class Router {
       if (cause instanceof LimitExceeded) throw cause
       if (!(cause instanceof GreenroomError && ELSEWHERE.has(cause.code))) throw error
       // Behind another call, it may only have arrived out of order.
-      if (progress.after === 0) this.routes.forget(shardOf(key), link)
+      if (progress.after === 0) this.routes.forget(shardOf(key), link, progress.isNested)
       progress.refusal = error instanceof ActorDied ? error : undefined
       return
     }
@@ -109,7 +122,8 @@ export class Router {
     const hasStopped =
       error instanceof RemoteActorError && cause instanceof Cancelled && error.origin.id === link.record.peerId
     if (moved === undefined && !(error instanceof ActorDied) && !hasStopped) throw error
-    this.routes.forget(shardOf(key), link)
+    // A key may close while its shard stays.
+    if (moved === undefined) this.routes.forget(shardOf(key), link, true)
     progress.loss = moved ?? error
     progress.runs += 1
     if (!mayRepeat || (!isStream && progress.runs === MAX_CALL_ATTEMPTS)) throw progress.loss
@@ -119,6 +133,7 @@ export class Router {
 
 /** What has happened to a call so far. */
 interface Progress {
+  readonly isNested: boolean
   /** The attempts that may have run. */
   runs: number
   /** The serial that its last attempt has followed. */

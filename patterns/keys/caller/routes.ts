@@ -25,6 +25,8 @@ export class Routes {
   readonly #kind: string
   readonly #links = new Map<string, Link>()
   readonly #table: (Link | undefined)[] = Array.from({ length: SHARDS })
+  /** The shards whose routes are only for nested calls. */
+  readonly #closing = new Set<number>()
   readonly #waiters = new Map<number, Set<() => void>>()
   /** By peer id, the owners that are being asked. */
   readonly #asking = new Set<string>()
@@ -37,13 +39,16 @@ export class Routes {
     this.#kind = kind
   }
 
-  of(shard: number): Link | undefined {
+  of(shard: number, isNested: boolean): Link | undefined {
     const link = this.#table[shard]
-    return link?.isSilent === true ? undefined : link
+    return link?.isSilent === true || (!isNested && this.#closing.has(shard)) ? undefined : link
   }
 
-  forget(shard: number, link: Link): void {
-    if (this.#table[shard] === link) this.#table[shard] = undefined
+  /** An owner that has refused another call may still take nested ones. */
+  forget(shard: number, link: Link, isNested: boolean): void {
+    if (this.#table[shard] !== link) return
+    if (isNested) this.#table[shard] = undefined
+    else this.#closing.add(shard)
   }
 
   /** Call it when an actor has gone. */
@@ -51,7 +56,7 @@ export class Routes {
     const link = this.#links.get(id)
     if (link === undefined) return
     this.#links.delete(id)
-    for (const shard of this.#table.keys()) this.forget(shard, link)
+    for (const shard of this.#table.keys()) this.forget(shard, link, true)
     this.#informant = undefined
   }
 
@@ -62,9 +67,9 @@ export class Routes {
    * @param cause the call's last refusal
    * @throws GreenroomError `NO_MEMBER`, `RELEASE_TOO_OLD`
    */
-  async find(shard: number, scope: CancelScope, until: number, cause: unknown): Promise<void> {
+  async find(shard: number, isNested: boolean, scope: CancelScope, until: number, cause: unknown): Promise<void> {
     const { discovery } = this.#runtime
-    while (this.of(shard) === undefined) {
+    while (this.of(shard, isNested) === undefined) {
       const refusal = refusalOfArbiter(discovery, this.#kind)
       if (refusal !== undefined) throw refusal
       if (now() >= until) throw this.#noOwnerError(cause)
@@ -114,15 +119,20 @@ export class Routes {
     const seen = this.#informant?.id === id ? this.#informant.seen : -1
     this.#asking.add(id)
     try {
-      const { serial, owners } = await ask(this.#runtime.rpc.portal(targetOf(owner)), KEYS_ROUTES, this.#kind, seen)
-      const areKnown = owners.map((one, shard) => this.#route(shard, one)).every(Boolean)
+      const { serial, owners, closing } = await ask(
+        this.#runtime.rpc.portal(targetOf(owner)),
+        KEYS_ROUTES,
+        this.#kind,
+        seen,
+      )
+      const areKnown = owners.map((one, shard) => this.#route(shard, one, closing.includes(shard))).every(Boolean)
       this.#informant = areKnown && serial !== seen ? { id, seen: serial } : undefined
       if (this.#informant === undefined) this.#turn += 1
       this.#wake()
       return areKnown
     } catch (error) {
       // Another owner is asked next. Without any grant, the call itself names the missing right.
-      if (isNotGranted(error)) for (const shard of this.#table.keys()) this.#route(shard, id)
+      if (isNotGranted(error)) for (const shard of this.#table.keys()) this.#route(shard, id, false)
       this.#informant = undefined
       this.#turn += 1
       return false
@@ -132,17 +142,19 @@ export class Routes {
   }
 
   /** Returns false if the owner is not known here yet. */
-  #route(shard: number, id: string | null): boolean {
+  #route(shard: number, id: string | null, isClosing: boolean): boolean {
     const record = id === null ? undefined : this.#runtime.discovery.directory.get(id)
-    if (record !== undefined)
-      this.#table[shard] = this.#links.getOrInsertComputed(record.peerId, () => new Link(this.#runtime, record))
-    return id === null || record !== undefined
+    if (record === undefined) return id === null
+    this.#table[shard] = this.#links.getOrInsertComputed(record.peerId, () => new Link(this.#runtime, record))
+    if (isClosing) this.#closing.add(shard)
+    else this.#closing.delete(shard)
+    return true
   }
 
   #wake(): void {
     const isRefused = refusalOfArbiter(this.#runtime.discovery, this.#kind) !== undefined
     for (const [shard, waiters] of this.#waiters) {
-      if (!isRefused && this.of(shard) === undefined) continue
+      if (!isRefused && this.of(shard, true) === undefined) continue
       this.#waiters.delete(shard)
       for (const wake of waiters) wake()
     }

@@ -9,9 +9,11 @@ const kind = option.string(64)
 export interface RouteTable {
   readonly serial: number
   readonly owners: readonly (string | null)[]
+  /** The shards whose owners take only nested calls. */
+  readonly closing: readonly number[]
 }
 
-/** Returns `{ serial, owners }`, with the peer id or null for each shard. It waits up to 1 s while `serial` equals `seen`. */
+/** Returns `{ serial, owners, closing }`, with a peer id or null for each shard. It waits up to 1 s while `serial` equals `seen`. */
 export const KEYS_ROUTES = defineBuiltin({
   name: 'keysRoutes',
   needs: 'any call',

@@ -32,7 +32,7 @@ export interface KeyContext {
 export interface ShardedOptions<State, Handed, Functions> {
   /**
    * Makes a key's state, before its first call and after each move. `handed` is what `close` last returned. Whatever it
-   * begins is cancelled when the key closes. If it throws, the call fails, and the next call gets the same `handed`.
+   * begins is cancelled when the key closes. If it throws or takes over 30 s, the call fails, and the next call gets the same `handed`.
    * Required.
    */
   readonly open: (key: string, handed: Handed | undefined, context: KeyContext) => State | Promise<State>

@@ -15,6 +15,8 @@ import { KeyNursery, Life, type LivingKey } from './life.ts'
 const KEY_IDLE_MS = 120_000
 /** When a key moves or its task fails, its running call has this long. It is then cancelled, and throws `KEY_MOVED`. @limit Live state */
 export const KEY_CALL_MS = 5_000
+/** The time of a key's `open`. It is then cancelled, and its call fails. @limit Live state */
+const KEY_OPEN_MS = 30_000
 /** The time of a key's `close`. After that, its state is lost. @limit Live state */
 const KEY_CLOSE_MS = 5_000
 /** Calls that wait for one key. More throw. @limit Live state */
@@ -141,7 +143,7 @@ export class Key implements LivingKey {
     try {
       const opening = task.runInStartContext(() => kind.open(this.name, handed, context))
       if (!(opening instanceof Promise)) return opening
-      return await life.follow(opening).catch((error: unknown) => {
+      return await within(KEY_OPEN_MS, life.follow(opening), `opening ${this.shown}`).catch((error: unknown) => {
         // An `open` that outlasts its cancel may have started plain timers. Nothing waits for that state or its errors.
         opening.then(async (state) => await this.#runClose(state)).catch(() => {})
         throw error
@@ -219,14 +221,22 @@ export class Key implements LivingKey {
     try {
       const handed = scope.runInStartContext(() => kind.close(state))
       if (!(handed instanceof Promise)) return handed
-      const boxed = handed.then((value: unknown) => ({ value }))
-      const inTime = await waitAtMost(KEY_CLOSE_MS, boxed, { timer: startMeshTimer, scopes: [patience.forClose] })
-      if (inTime === undefined) throw new DeadlineExceeded(KEY_CLOSE_MS)
-      return inTime.value
+      return await within(KEY_CLOSE_MS, handed, `closing ${this.shown}`, patience.forClose)
     } finally {
       scope.cancel(closing)
     }
   }
+}
+
+/** @throws DeadlineExceeded, or Cancelled with the scope */
+async function within(ms: number, work: Promise<unknown>, doing: string, ...scopes: CancelScope[]): Promise<unknown> {
+  const inTime = await waitAtMost(
+    ms,
+    work.then((value) => ({ value })),
+    { timer: startMeshTimer, scopes },
+  )
+  if (inTime === undefined) throw new DeadlineExceeded(ms, doing)
+  return inTime.value
 }
 
 function tooManyCalls(): LimitExceeded {

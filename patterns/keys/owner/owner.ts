@@ -43,7 +43,7 @@ export class Owner implements Holder, Reporter {
   status: Report['status'] = 'starting'
   readonly #peers = new Map<string, Peer>()
   readonly #released: number[] = []
-  #routes: RouteTable = { serial: 0, owners: [] }
+  #routes: RouteTable = { serial: 0, owners: [], closing: [] }
   readonly #routeWaiters = new Set<() => void>()
   readonly #listensUntil: number
   #isRefused = false
@@ -316,12 +316,16 @@ export class Owner implements Holder, Reporter {
     const owners = this.holdings.map(({ index, succession }) => {
       for (const [id, report] of reports) {
         const { phase, token } = report?.shards[index] ?? {}
-        if (phase === 'open' && token === succession.latest?.token) return id
+        if ((phase === 'open' || phase === 'closing') && token === succession.latest?.token) return id
       }
       return null
     })
-    if (isDeepStrictEqual(owners, this.#routes.owners)) return
-    this.#routes = { serial: this.#routes.serial + 1, owners }
+    const closing = [...owners.keys()].filter(
+      (index) => reports.get(owners[index] ?? '')?.shards[index]!.phase === 'closing',
+    )
+    const { serial } = this.#routes
+    if (isDeepStrictEqual({ serial, owners, closing }, this.#routes)) return
+    this.#routes = { serial: serial + 1, owners, closing }
     for (const wake of this.#routeWaiters) wake()
   }
 

@@ -46,13 +46,16 @@ async function callWhenReady(request: KeyRequest, waiting: Promise<void> | undef
 /** Opens the key, and returns the checked arguments. It needs the lock, and gives it up if it throws. */
 async function prepare(request: KeyRequest): Promise<readonly unknown[]> {
   const { key, shard, task } = request
+  let opening: Promise<void> | undefined
   try {
     const args = await request.args
     assertWanted(request)
-    if (!key.isReady) await key.open()
+    opening = key.isReady ? undefined : key.open()
+    if (opening !== undefined) await untilCancelled(currentScope(), opening)
     return args
   } catch (error) {
-    key.unlock()
+    // `open` outlasts its caller's cancel. If it then fails, the next call tries again and gets that error.
+    void Promise.allSettled([opening]).then(() => key.unlock())
     if (shard.isEnding) throw request.refuse()
     // An error of `open` may look like a refusal, but the caller must get it.
     task.started = shard.takes(request.isNested) && !task.cancelled

@@ -296,6 +296,22 @@ describe('a key', () => {
     expect(await mesh.act(() => counters.get('one').run(add))).toBe(2)
   })
 
+  test('gives up an open that hangs after 30 s, and its first caller need not wait for that', async () => {
+    const lines = captureLogs()
+    let opens = 0
+    const { counters } = declareCounters({}, { onOpen: () => ++opens === 1 && hang() })
+    using clock = fakeClock({ mesh: true })
+    await using mesh = await openTestMesh({ modules: [counters], profile: 'wan' })
+    const leaving = new AbortController()
+    const first = failureOf(mesh.act(() => counters.get('one').with({ signal: leaving.signal }).run(add)))
+    await eventually('it opens', () => opens === 1)
+    leaving.abort('left')
+    expect(await first).toBe('left')
+    const second = mesh.act(() => counters.get('one').run(add))
+    await clock.advance(30_000)
+    expect([await second, lines]).toEqual([1, []])
+  })
+
   test('closes with its state if a task throws, which is logged', async () => {
     const lines = captureLogs()
     const explode = ({ context }: Counter) => void context.nursery.start(() => Promise.reject(new Error('boom')))

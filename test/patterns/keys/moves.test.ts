@@ -2,6 +2,8 @@ import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { currentActor, findActor, shield, sleep } from '../../../index.ts'
+import { KEYS_ROUTES } from '../../../patterns/keys/kind/builtins.ts'
+import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { cutOff, fakeClock, openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -80,6 +82,29 @@ describe('in an orderly move', () => {
     await untilShared(a, await mesh.startActor('b', { modules: [counters] }))
     await a.leave()
     expect(await stop()).toEqual([])
+  })
+
+  test('running calls finish, although their closing shards call each other', async () => {
+    const { promise: gate, resolve } = Promise.withResolvers<void>()
+    const keys = Array.from({ length: 600 }, (_, number) => `${number}`)
+    async function relay({ key }: Counter): Promise<number> {
+      await gate
+      return await counters.get(`inner-${key}`).run(add)
+    }
+    const { counters, witness } = declareCounters({ relay })
+    await using mesh = await openTestMesh({ profile: 'lan' })
+    const a = await mesh.startActor('a', { modules: [counters] })
+    const counts = mesh.act(() => Promise.all(keys.map((key) => counters.get(key).run(relay))))
+    await eventually('all calls run', () => witness.open.size === keys.length)
+    await mesh.startActor('b', { modules: [counters] })
+    const left = a.leave()
+    await eventually(
+      'a refuses calls',
+      async () => (await ask(a.portal, KEYS_ROUTES, witness.name, -1)).closing.length > 120,
+    )
+    resolve()
+    expect(await counts).toEqual(keys.map(() => 1))
+    await left
   })
 
   test("a key's work ends before it opens elsewhere, where it goes on without a call", async () => {
