@@ -84,16 +84,19 @@ export class CoreLoop {
     const now = this.now()
     const due = Math.max(at, now)
     const timer = startMeshTimer(due - now, () => {
-      this.#timers.delete(name)
-      this.#onTimer?.(this.now() - due)
+      this.#clearTimer(name)
       this.feed({ type: 'timer', name })
     })
     this.#timers.set(name, { timer, due })
   }
 
+  /** After a block, a message may replace an overdue timer before that fires. Its lateness counts all the same. */
   #clearTimer(name: TimerName): void {
-    stopTimer(this.#timers.get(name)?.timer)
+    const pending = this.#timers.get(name)
+    if (pending === undefined) return
+    stopTimer(pending.timer)
     this.#timers.delete(name)
+    this.#onTimer?.(this.now() - pending.due)
   }
 }
 
