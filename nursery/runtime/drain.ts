@@ -131,7 +131,10 @@ export class Drain {
   async finish(reason: Cancelled, ms?: number): Promise<void> {
     const { scope } = this.#discovery
     if (finishMsOf(asOrderly(reason, ms)) === 0 || this.hasBegun || scope.cancelled) return
-    if (this.participants.values().some(({ isRequired }) => isRequired)) return void (await this.run())
+    if (this.participants.values().some(({ isRequired }) => isRequired)) {
+      await this.run()
+      return
+    }
     // A function that awaits `leave()` must not wait for itself.
     const own = new Set(currentScope().lineage())
     const plainCalls = (): Task[] => this.#calls().filter((call) => !call.isEndless && !own.has(call))

@@ -25,7 +25,7 @@ const servedKinds = new RuntimeState<ReadonlyMap<string, ServedKind>>()
 export const shardedKeys: Feature = {
   builtins: [
     serve(KEYS_ROUTES, (runtime: ActorRuntime, _peer, kind, seen) =>
-      servedKind(runtime, kind).owner.routes(seen as number),
+      servedKind(runtime, kind).owner.routes.read(seen as number),
     ),
     serve(KEYS_REPORT, async function* (runtime: ActorRuntime, peer, kind, report, wanted) {
       yield* servedKinds.of(runtime)?.get(kind)?.owner.onReport(peer, report, wanted) ?? []

@@ -6,27 +6,24 @@ import { watchSilence } from '../../../discovery/arbiter/watch-silence.ts'
 import type { Observation } from '../../../discovery/shell/discovery.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { warnRarely } from '../../../node/actor/warn-rarely.ts'
-import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { GreenroomError } from '../../../node/errors/errors.ts'
 import * as v from '../../../node/input/shapes.ts'
-import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { stopTimer } from '../../../node/scopes/clock.ts'
 import { type MeshTimer, startMeshTimer } from '../../../node/scopes/mesh-clock.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
-import type { RouteTable } from '../kind/builtins.ts'
 import { groupOf, type Kind, refusalOfArbiter, SHARDS } from '../kind/kind.ts'
 import { type Offer, type Phase, REPORT, type Report, type ReportAnswer, WANTED } from '../kind/messages.ts'
 import { bytesOf } from './closed-keys.ts'
 import { type Holder, Holding } from './holding.ts'
 import { malformed, Peer, piecesOf, type Reporter } from './peers.ts'
 import { type Candidate, candidatesAmong, proposeOwner } from './placement.ts'
+import { RoutePublisher } from './route-publisher.ts'
 
 /** A new holder waits this long for a silent owner that has promised the shard's state. @limit Internal */
 const PARCEL_WAIT_MS = 20_000
 /** Bytes of parcels after which an answer ends. @limit Internal */
 const ANSWER_BYTES = 1024 * 1024
-/** The longest wait of a caller's request for new routes. @limit Internal */
-const ROUTES_WAIT_MS = 1_000
 /** Keys that one review opens or closes, beyond one shard. More could block the event loop for longer than a probe. */
 const KEYS_A_REVIEW = 2_000
 /** Reviews repeat at this interval while one waits for a silent peer, or for room at the arbiter. */
@@ -37,14 +34,13 @@ export class Owner implements Holder, Reporter {
   readonly runtime: ActorRuntime
   readonly kind: Kind
   readonly holdings: readonly Holding[]
+  readonly routes = new RoutePublisher()
   readonly counts = { moves: 0, losses: 0 }
   readonly patience = { forTasks: new CancelScope(), forClose: new CancelScope() }
   report: Report
   status: Report['status'] = 'starting'
   readonly #peers = new Map<string, Peer>()
   readonly #released: number[] = []
-  #routes: RouteTable = { serial: 0, owners: [], closing: [] }
-  readonly #routeWaiters = new Set<() => void>()
   readonly #listensUntil: number
   #isRefused = false
   #review: NodeJS.Immediate | undefined
@@ -106,17 +102,6 @@ export class Owner implements Holder, Reporter {
   reviewSoon(): void {
     const { scope } = this.runtime
     if (!scope.cancelled) this.#review ??= scope.runInStartContext(() => setImmediate(() => this.#reviewNow()))
-  }
-
-  /** Serves `keysRoutes`. */
-  async routes(seen: number): Promise<RouteTable> {
-    if (seen !== this.#routes.serial) return this.#routes
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#routeWaiters.add(resolve)
-    await waitAtMost(ROUTES_WAIT_MS, promise, { scopes: [currentScope()] }).finally(() =>
-      this.#routeWaiters.delete(resolve),
-    )
-    return this.#routes
   }
 
   /** Serves `keysReport`. */
@@ -313,20 +298,8 @@ export class Owner implements Holder, Reporter {
   #publishRoutes(): void {
     const reports = new Map(this.#peers.entries().map(([id, { report }]) => [id, report]))
     reports.set(this.runtime.self.id, this.report)
-    const owners = this.holdings.map(({ index, succession }) => {
-      for (const [id, report] of reports) {
-        const { phase, token } = report?.shards[index] ?? {}
-        if ((phase === 'open' || phase === 'closing') && token === succession.latest?.token) return id
-      }
-      return null
-    })
-    const closing = [...owners.keys()].filter(
-      (index) => reports.get(owners[index] ?? '')?.shards[index]!.phase === 'closing',
-    )
-    const { serial } = this.#routes
-    if (isDeepStrictEqual({ serial, owners, closing }, this.#routes)) return
-    this.#routes = { serial: serial + 1, owners, closing }
-    for (const wake of this.#routeWaiters) wake()
+    const tokens = this.holdings.map(({ succession }) => succession.latest?.token)
+    this.routes.update(reports, tokens)
   }
 
   #watchArbiter(): void {
