@@ -24,8 +24,8 @@ const servedKinds = new RuntimeState<ReadonlyMap<string, ServedKind>>()
 /** Owns keys of the sharded kinds that are among an actor's modules. */
 export const shardedKeys: Feature = {
   builtins: [
-    serve(KEYS_ROUTES, (runtime: ActorRuntime, _peer, kind, seen) =>
-      servedKind(runtime, kind).owner.routes.read(seen as number),
+    serve(KEYS_ROUTES, (runtime: ActorRuntime, _peer, functionId, seen) =>
+      servedKind(runtime, functionId.split('#')[0]!).owner.routes.read(seen as number),
     ),
     serve(KEYS_REPORT, async function* (runtime: ActorRuntime, peer, kind, report, wanted) {
       yield* servedKinds.of(runtime)?.get(kind)?.owner.onReport(peer, report, wanted) ?? []

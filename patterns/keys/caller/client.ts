@@ -41,10 +41,14 @@ export class KeyClient {
   }
 
   /** Settles when the stream has ended. @param attempt opens it at one owner */
-  async stream({ kind, key, options }: KeyCall, scope: CallScope, attempt: RoutedCall['attempt']): Promise<void> {
+  async stream(
+    { kind, key, functionId, options }: KeyCall,
+    scope: CallScope,
+    attempt: RoutedCall['attempt'],
+  ): Promise<void> {
     const from = scope.opener.run(callingTask)?.holds
     const mayRepeat = options.retry !== undefined
-    await this.#routerOf(kind).send({ key, scope, from, isStream: true, mayRepeat, attempt })
+    await this.#routerOf(kind).send({ key, functionId, scope, from, isStream: true, mayRepeat, attempt })
   }
 
   #route(call: KeyCall, args: readonly unknown[], scope: CancelScope, from: string | undefined): Promise<unknown> {
@@ -53,6 +57,7 @@ export class KeyClient {
       portal[CALL_BY_ID](functionId, [...envelope, ...args])
     return this.#routerOf(kind).send({
       key,
+      functionId,
       scope,
       from,
       isStream: false,

@@ -1,7 +1,6 @@
 import { randomInt } from 'node:crypto'
 import { pause } from '../../../node/async/wait-at-most.ts'
 import { ActorDied, Cancelled, GreenroomError, LimitExceeded, RemoteActorError } from '../../../node/errors/errors.ts'
-import type { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { now } from '../../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import type { Portal } from '../../../rpc/caller/portal.ts'
@@ -12,7 +11,7 @@ import { type Envelope, pathOf } from '../kind/kind.ts'
 import { shardOf } from '../kind/shard-of.ts'
 import { Lines, Place } from './line.ts'
 import type { Link } from './link.ts'
-import { KEY_WAIT_MS, Routes } from './routes.ts'
+import { KEY_WAIT_MS, Routes, type WaitingCall } from './routes.ts'
 
 /** The codes of the refusals after which a call looks for the owner again. */
 const ELSEWHERE: ReadonlySet<unknown> = new Set(['KEY_MOVED', 'DRAINING', 'CANCELLED', 'ACTOR_DIED'])
@@ -20,11 +19,8 @@ const ELSEWHERE: ReadonlySet<unknown> = new Set(['KEY_MOVED', 'DRAINING', 'CANCE
 /** The pause before a stream starts once more, so that a key which keeps failing causes no busy loop. */
 const REOPEN_MS = 50
 
-export interface RoutedCall {
+export interface RoutedCall extends WaitingCall {
   readonly key: string
-  readonly scope: CancelScope
-  /** The path of the key whose running call this is a part of. */
-  readonly from: string | undefined
   readonly isStream: boolean
   readonly mayRepeat: boolean
   /** Makes the call, and settles when it has ended. */
@@ -67,7 +63,7 @@ export class Router {
       for (;;) {
         const link = this.#linkNow(place, shard, progress)
         if (link === undefined) {
-          await this.#awaitLink(place, shard, scope, progress)
+          await this.#awaitLink(place, shard, call, progress)
           continue
         }
         progress.after = place.previous?.serial ?? 0
@@ -95,11 +91,12 @@ export class Router {
   }
 
   /** Waits until {@link #linkNow} may have an answer. */
-  async #awaitLink(place: Place, shard: number, scope: CancelScope, progress: Progress): Promise<void> {
+  async #awaitLink(place: Place, shard: number, call: RoutedCall, progress: Progress): Promise<void> {
+    const { scope } = call
     progress.waitsUntil ??= now() + KEY_WAIT_MS
     if (place.previous !== undefined) return await place.untilPreviousMoves(scope)
     try {
-      await this.routes.find(shard, progress.isNested, scope, progress.waitsUntil, progress.refusal)
+      await this.routes.find(shard, call, progress.waitsUntil, progress.refusal)
     } catch (error) {
       // `NO_MEMBER` would say that the call has not run.
       throw scope.cancelled ? error : (progress.loss ?? error)

@@ -19,6 +19,13 @@ const ANSWER_MS = 1_500
 /** The pause while there is no owner, or after one has failed. */
 const RETRY_MS = 50
 
+export interface WaitingCall {
+  readonly functionId: string
+  readonly scope: CancelScope
+  /** The path of the key whose running call this is a part of. */
+  readonly from: string | undefined
+}
+
 /** Where one actor sends its calls for each shard of a kind. It asks an owner only while a call waits. */
 export class Routes {
   readonly #runtime: ActorRuntime
@@ -31,6 +38,8 @@ export class Routes {
   /** By peer id, the owners that are being asked. */
   readonly #asking = new Set<string>()
   #informant: { readonly id: string; readonly seen: number } | undefined
+  /** That of the latest call that has waited. An owner tells routes only to those who may call it. */
+  #functionId = ''
   #turn = 0
   #isRefreshing = false
 
@@ -67,12 +76,15 @@ export class Routes {
    * @param cause the call's last refusal
    * @throws GreenroomError `NO_MEMBER`, `RELEASE_TOO_OLD`
    */
-  async find(shard: number, isNested: boolean, scope: CancelScope, until: number, cause: unknown): Promise<void> {
+  async find(shard: number, call: WaitingCall, until: number, cause: unknown): Promise<void> {
     const { discovery } = this.#runtime
+    const { functionId, from, scope } = call
+    const isNested = from !== undefined
     while (this.of(shard, isNested) === undefined) {
       const refusal = refusalOfArbiter(discovery, this.#kind)
       if (refusal !== undefined) throw refusal
       if (now() >= until) throw this.#noOwnerError(cause)
+      this.#functionId = functionId
       await this.#untilRouted(shard, scope, Math.max(0, until - now()))
     }
   }
@@ -122,7 +134,7 @@ export class Routes {
       const { serial, owners, closing } = await ask(
         this.#runtime.rpc.portal(targetOf(owner)),
         KEYS_ROUTES,
-        this.#kind,
+        this.#functionId,
         seen,
       )
       const areKnown = owners.map((one, shard) => this.#route(shard, one, closing.includes(shard))).every(Boolean)
@@ -131,8 +143,8 @@ export class Routes {
       this.#wake()
       return areKnown
     } catch (error) {
-      // Another owner is asked next. Without any grant, the call itself names the missing right.
-      if (isNotGranted(error)) for (const shard of this.#table.keys()) this.#route(shard, id, false)
+      // Another owner is asked next. Without the grant, the call itself names the missing right.
+      if (isNotGranted(error)) for (const shard of this.#waiters.keys()) this.#route(shard, id, false)
       this.#informant = undefined
       this.#turn += 1
       return false

@@ -1,5 +1,6 @@
 import * as option from '../../../node/input/option-types.ts'
 import { defineBuiltin, returns, rightTo, unchecked } from '../../../rpc/functions/define-builtin.ts'
+import { MAX_FUNCTION_ID } from '../../../rpc/functions/exposed.ts'
 import type { CycleProbe } from '../../cycles/probes.ts'
 import type { Report } from './messages.ts'
 
@@ -13,12 +14,16 @@ export interface RouteTable {
   readonly closing: readonly number[]
 }
 
-/** Returns `{ serial, owners, closing }`, with a peer id or null for each shard. It waits up to 1 s while `serial` equals `seen`. */
+/**
+ * Returns `{ serial, owners, closing }` of the function's kind, with a peer id or null for each shard. It waits up to 1 s while `serial` equals `seen`.
+ *
+ * @needs `call` of that function
+ */
 export const KEYS_ROUTES = defineBuiltin({
   name: 'keysRoutes',
-  needs: 'any call',
+  needs: ([functionId]) => [rightTo('call', functionId)],
   args: [
-    ['kind', kind],
+    ['functionId', option.string(MAX_FUNCTION_ID)],
     ['seen', unchecked<number>()],
   ],
   result: returns<RouteTable>(),

@@ -100,7 +100,7 @@ describe('in an orderly move', () => {
     const left = a.leave()
     await eventually(
       'a refuses calls',
-      async () => (await ask(a.portal, KEYS_ROUTES, witness.name, -1)).closing.length > 120,
+      async () => (await ask(a.portal, KEYS_ROUTES, `${witness.name}#add`, -1)).closing.length > 120,
     )
     resolve()
     expect(await counts).toEqual(keys.map(() => 1))
