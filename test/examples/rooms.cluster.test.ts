@@ -3,8 +3,8 @@ import { createServer } from 'node:net'
 import { expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
-import { startProgram } from '../support/program.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { start } from './support/play.ts'
 
 useRuntimeDir()
 expectNothingLeft()
@@ -14,7 +14,7 @@ async function startServer() {
   await once(free, 'listening')
   const { port } = free.address() as { port: number }
   await free[Symbol.asyncDispose]()
-  const program = await startProgram('examples/rooms.ts', { args: [`${port}`] })
+  const program = await start('rooms', {}, [`${port}`])
   await program.waitForLine('http://', 20_000)
   return { port, program }
 }

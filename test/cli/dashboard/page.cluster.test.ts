@@ -43,6 +43,21 @@ describe.skipIf(!hasChromium)('the dashboard in Chromium', () => {
     expect(await page.context().cookies()).toEqual([])
   })
 
+  test('shows the shards and keys of an owner', async () => {
+    await using browser = await launchBrowser()
+    await using root = await startProgram(new URL('../../patterns/keys/fixtures/owner.ts', import.meta.url), {
+      args: ['owns', JSON.stringify({ mesh: 'keys', name: 'landlord' })],
+    })
+    await root.waitForLine('ready')
+    await using observer = await observeMesh({ mesh: 'keys' })
+    await observer.portal((await observer.members())[0]!).call('tallies#add', 'one')
+    await using dashboard = await serveDashboard(':0', { mesh: 'keys', act: false, intervalMs: 250 })
+    const page = await openPage(browser, dashboard.url)
+    await shows(region(page, 'Arbiter'), 'landlord')
+    await search(page, 'landlord')
+    await shows(page.locator('main'), 'shards 128, open 1')
+  })
+
   test('the stage draws connections and a travelling change, and tells a loss and a return by name', async () => {
     await using browser = await launchBrowser()
     const startRoot = async (name: string): Promise<Program> => {

@@ -173,7 +173,7 @@ describe('a bad message is refused by name', () => {
     [{ ...ack, stored: { term: Infinity, serial: 0 } }, 'stored.term is Infinity'],
     [{ ...ack, voted: -1 }, 'voted is -1'],
     [{ type: 'books', token: [1, 2, 'a'], grants: [], released: [], openIn: -1 }, 'openIn is -1'],
-    [{ type: 'books', token: [1, 2, 'a'], grants: Array(501).fill([]) }, 'grants has 501 entries, not 0 to 500'],
+    [{ type: 'books', token: [1, 2, 'a'], grants: Array(2_501).fill([]) }, 'grants has 2501 entries, not 0 to 2500'],
     [
       { type: 'books', token: [1, 2, 'a'], grants: [['', 1, 1, 'x', [1, 2, 'a', 1]]] },
       'grants[0].actor has 0 characters',
@@ -181,8 +181,8 @@ describe('a bad message is refused by name', () => {
     [{ type: 'claims', actor: '', life: 1, round: 1, profile: 'lan', wants: [] }, 'actor has 0 characters'],
     [{ type: 'claims', actor: 'a', life: 1, round: 1, profile: 'lan', wants: 3 }, 'wants is 3'],
     [
-      { type: 'claims', actor: 'a', life: 1, round: 1, profile: 'lan', wants: Array(65).fill([1, 'x', null, 0]) },
-      'wants has 65 entries, not 0 to 64',
+      { type: 'claims', actor: 'a', life: 1, round: 1, profile: 'lan', wants: Array(1_089).fill([1, 'x', null, 0]) },
+      'wants has 1089 entries, not 0 to 1088',
     ],
     [
       { type: 'claims', actor: 'a', life: 1, round: 1, profile: 'lan', wants: [[1, '', null, 0]] },
