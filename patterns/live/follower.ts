@@ -175,11 +175,9 @@ export class Follower {
   }
 
   #changed(): void {
-    if (!this.#isSynced && this.#hasMetMesh) {
-      const { sources } = this
-      const needsSource = this.#options.role === 'mirror' && sources.length === 0
-      this.#isSynced = !needsSource && sources.every(({ feed }) => feed !== undefined)
-    }
+    // Without a keeper the map may be gone, so a mirror must sync again before it answers.
+    if (this.#options.role === 'mirror' && this.sources.length === 0) this.#isSynced = false
+    else this.#isSynced ||= this.#hasMetMesh && this.sources.every(({ feed }) => feed !== undefined)
     for (const check of this.#waiters) check()
   }
 

@@ -11,7 +11,8 @@ export interface LiveReader<T> {
   readonly name: string
   /**
    * Returns all entries, in no fixed order. An actor's first read waits until its root has met or founded its mesh, and
-   * it has the entries of every source that is up. Later reads are local, and stale in a partition. A cancel point.
+   * it has the entries of every source that is up. Later reads are local, and stale in a partition. While all keepers of
+   * a map are down, a read waits for one. A cancel point.
    *
    * @throws GreenroomError `NOT_SYNCED` after 30 s, or `NO_MEMBER` if a map has had no keeper for 10 s
    * @throws NotGranted if a source requires grants, and this actor lacks `subscribe NAME`

@@ -125,6 +125,22 @@ test('without a keeper, reads and writes throw NO_MEMBER', async () => {
   expect(await Promise.all(failures)).toMatchObject([{ code: 'NO_MEMBER' }, { code: 'NO_MEMBER' }])
 })
 
+test.each(['leave', 'die'] as const)('a mirror does not answer from a map that is gone: %s', async (end) => {
+  using clock = fakeClock()
+  await using mesh = await openTestMesh()
+  const [a] = await startKeepers(mesh, 'a')
+  await mesh.act(() => flags.set('old', 1))
+  await a[end]()
+  await eventually('the keeper is down', async () => (await mesh.act(() => findActors('a'))).length === 0)
+  const failures = [failureOf(mesh.act(() => flags.get('old'))), failureOf(mesh.act(() => flags.list()))]
+  const errors = Promise.all(failures)
+  await Promise.race([errors, eventually('both wait', () => clock.pending === 2)])
+  await clock.advance(10_000)
+  expect(await errors).toMatchObject([{ code: 'NO_MEMBER' }, { code: 'NO_MEMBER' }])
+  await startKeepers(mesh, 'b')
+  expect(await listAt(mesh, flags)).toEqual([])
+})
+
 test('the last keeper warns that the map ends, and a mirror then follows the next one', async () => {
   await using mesh = await openTestMesh()
   const [a] = await startKeepers(mesh, 'a')
