@@ -6,6 +6,7 @@ import { Cancelled, describeError } from '../../../node/errors/errors.ts'
 import type { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../../node/scopes/clock.ts'
 import { startMeshTimer } from '../../../node/scopes/mesh-clock.ts'
+import type { KeyTask } from '../kind/key-scopes.ts'
 import type { Kind } from '../kind/kind.ts'
 import type { Parcel } from '../kind/messages.ts'
 import { ClosedKeys } from './closed-keys.ts'
@@ -34,7 +35,7 @@ export class Shard implements KeyHome {
   readonly patience: Patience
   readonly isHeld: () => boolean
   lostAt: number | undefined
-  #takes: 'all' | 'nested' | 'none' = 'all'
+  #takes: (isNested: boolean) => boolean = () => true
   #isCutOff = false
   #busyKeys = 0
   #onQuiet: (() => void) | undefined
@@ -57,7 +58,7 @@ export class Shard implements KeyHome {
 
   /** Whether a call may start now. */
   takes(isNested: boolean): boolean {
-    return (this.#takes === 'all' || (this.#takes === 'nested' && isNested)) && this.isHeld()
+    return this.#takes(isNested) && this.isHeld()
   }
 
   /** The caller must take the key's lock at once. */
@@ -68,8 +69,10 @@ export class Shard implements KeyHome {
   /** Lets the running calls finish, and closes all keys. Never rejects. */
   async close(): Promise<Parcel> {
     // A key elsewhere may be unable to close until its call to this shard is answered, and this shard may wait for that key.
-    await this.#finishCalls('nested')
-    await this.#finishCalls('none')
+    await this.#finishCalls((isNested) => isNested)
+    // Nested calls may never stop. From now on, they start only while such a wait is possible.
+    const running = Array.from(this.keys.values(), ({ task }) => task).filter((task) => task !== undefined)
+    await this.#finishCalls((isNested) => isNested && running.some(waitsForKey))
     this.cutOff()
     await Promise.all(this.keys.values().map(async (key) => await key.end()))
     return { token: this.token.order, lostAt: this.lostAt ?? null, keys: this.closed.list() }
@@ -77,7 +80,7 @@ export class Shard implements KeyHome {
 
   /** Cancels the keys at once. {@link close} must follow, or be under way. */
   cutOff(): void {
-    this.#takes = 'none'
+    this.#takes = () => false
     this.#isCutOff = true
     this.#onQuiet?.()
     for (const { life } of this.keys.values()) life?.cancel(this.closing)
@@ -98,7 +101,7 @@ export class Shard implements KeyHome {
     this.actor.run(() => areaLog('keys').error(`${what}, so its state is lost: ${describeError(error)}`))
   }
 
-  async #finishCalls(takes: 'nested' | 'none'): Promise<void> {
+  async #finishCalls(takes: (isNested: boolean) => boolean): Promise<void> {
     if (this.#isCutOff) return
     this.#takes = takes
     if (this.#busyKeys === 0) return
@@ -117,4 +120,8 @@ export class Shard implements KeyHome {
       key.unlock()
     }
   }
+}
+
+function waitsForKey({ holds, waits = [] }: KeyTask): boolean {
+  return holds !== undefined && waits.length > 0
 }

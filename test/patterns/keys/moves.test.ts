@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { currentActor, findActor, shield, sleep } from '../../../index.ts'
 import { KEYS_ROUTES } from '../../../patterns/keys/kind/builtins.ts'
+import { shardOf } from '../../../patterns/keys/kind/shard-of.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { cutOff, fakeClock, openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
@@ -104,6 +105,33 @@ describe('in an orderly move', () => {
     )
     resolve()
     expect(await counts).toEqual(keys.map(() => 1))
+    await left
+  })
+
+  test('a running call may still call a key of its own shard late in its 5 s', async () => {
+    const { promise: gate, resolve } = Promise.withResolvers<void>()
+    const neighbour = Array.from({ length: 2_000 }, (_, number) => `${number}`).find(
+      (key) => shardOf(key) === shardOf('one'),
+    )!
+    async function relay(): Promise<number> {
+      await gate
+      return await counters.get(neighbour).run(add)
+    }
+    const { counters, witness } = declareCounters({ relay })
+    using clock = fakeClock({ mesh: true })
+    await using mesh = await openTestMesh({ profile: 'lan' })
+    const a = await mesh.startActor('a', { modules: [counters] })
+    const count = mesh.act(() => counters.get('one').run(relay))
+    await eventually('the call runs', () => witness.open.has('one'))
+    await mesh.startActor('b', { modules: [counters] })
+    const left = a.leave()
+    await eventually('its shard closes', async () => {
+      const { closing } = await ask(a.portal, KEYS_ROUTES, `${witness.name}#add`, -1)
+      return closing.includes(shardOf('one'))
+    })
+    await clock.advance(2_500)
+    resolve()
+    expect(await count).toBe(1)
     await left
   })
 
