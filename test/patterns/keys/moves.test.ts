@@ -85,55 +85,38 @@ describe('in an orderly move', () => {
     expect(await stop()).toEqual([])
   })
 
-  test('running calls finish, although their closing shards call each other', async () => {
-    const { promise: gate, resolve } = Promise.withResolvers<void>()
-    const keys = Array.from({ length: 600 }, (_, number) => `${number}`)
-    async function relay({ key }: Counter): Promise<number> {
-      await gate
-      return await counters.get(`inner-${key}`).run(add)
-    }
-    const { counters, witness } = declareCounters({ relay })
-    await using mesh = await openTestMesh({ profile: 'lan' })
-    const a = await mesh.startActor('a', { modules: [counters] })
-    const counts = mesh.act(() => Promise.all(keys.map((key) => counters.get(key).run(relay))))
-    await eventually('all calls run', () => witness.open.size === keys.length)
-    await mesh.startActor('b', { modules: [counters] })
-    const left = a.leave()
-    await eventually(
-      'a refuses calls',
-      async () => (await ask(a.portal, KEYS_ROUTES, `${witness.name}#add`, -1)).closing.length > 120,
-    )
-    resolve()
-    expect(await counts).toEqual(keys.map(() => 1))
-    await left
-  })
-
-  test('a running call may still call a key of its own shard late in its 5 s', async () => {
-    const { promise: gate, resolve } = Promise.withResolvers<void>()
-    const neighbour = Array.from({ length: 2_000 }, (_, number) => `${number}`).find(
-      (key) => shardOf(key) === shardOf('one'),
-    )!
-    async function relay(): Promise<number> {
-      await gate
-      return await counters.get(neighbour).run(add)
-    }
-    const { counters, witness } = declareCounters({ relay })
-    using clock = fakeClock({ mesh: true })
-    await using mesh = await openTestMesh({ profile: 'lan' })
-    const a = await mesh.startActor('a', { modules: [counters] })
-    const count = mesh.act(() => counters.get('one').run(relay))
-    await eventually('the call runs', () => witness.open.has('one'))
-    await mesh.startActor('b', { modules: [counters] })
-    const left = a.leave()
-    await eventually('its shard closes', async () => {
-      const { closing } = await ask(a.portal, KEYS_ROUTES, `${witness.name}#add`, -1)
-      return closing.includes(shardOf('one'))
-    })
-    await clock.advance(2_500)
-    resolve()
-    expect(await count).toBe(1)
-    await left
-  })
+  test.for([0, 2_500])(
+    'running calls finish, although their closing shards call each other after %i ms',
+    async (ms) => {
+      const { promise: gate, resolve } = Promise.withResolvers<void>()
+      const names = Array.from({ length: 2_000 }, (_, number) => `${number}`)
+      const byShard = Map.groupBy(names, shardOf)
+      // Shard 0 calls itself, and the others form a ring.
+      const targets = [0, 2, 3, 4, 1]
+      async function relay({ key }: Counter): Promise<number> {
+        await gate
+        return await counters.get(byShard.get(targets[shardOf(key)]!)![1]!).run(add)
+      }
+      const { counters, witness } = declareCounters({ relay })
+      using clock = fakeClock({ mesh: true })
+      await using mesh = await openTestMesh({ profile: 'lan' })
+      const a = await mesh.startActor('a', { modules: [counters] })
+      const counts = mesh.act(() =>
+        Promise.all(targets.map((shard) => counters.get(byShard.get(shard)![0]!).run(relay))),
+      )
+      await eventually('all calls run', () => witness.open.size === targets.length)
+      await mesh.startActor('b', { modules: [counters] })
+      const left = a.leave()
+      await eventually('their shards close', async () => {
+        const { closing } = await ask(a.portal, KEYS_ROUTES, `${witness.name}#add`, -1)
+        return targets.every((shard) => closing.includes(shard))
+      })
+      await clock.advance(ms)
+      resolve()
+      expect(await counts).toEqual(targets.map(() => 1))
+      await left
+    },
+  )
 
   test("a key's work ends before it opens elsewhere, where it goes on without a call", async () => {
     const order: string[] = []
