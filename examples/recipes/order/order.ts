@@ -13,21 +13,26 @@ interface Cart {
 }
 
 export const order = workflow(import.meta, 'order', async (flow, cart: Cart) => {
-  const payment = { order: flow.key, cents: cart.cents }
-  try {
-    await flow.step('charge', ({ id }) => post('/charges', id, payment), RETRY)
-    const isApproved = await flow.receive('approval', { timeoutMs: DAY })
-    if (isApproved !== true) throw new Error('the order was not approved')
-    return await flow.nursery('ship', async (nursery) => {
-      for (const [line, item] of cart.items.entries()) await nursery.start(`line ${line + 1}`, parcel, flow.key, item)
-    })
-  } catch (error) {
-    await flow.shield(async () => {
-      await flow.step('recall', ({ id }) => post('/recalls', id, { order: flow.key }), { attempts: Infinity })
-      await flow.step('refund', ({ id }) => post('/refunds', id, payment), { attempts: Infinity })
-    })
-    throw error
+  await using saga = new AsyncDisposableStack()
+  function onFailure(name: string, path: string, body: object): void {
+    const undo = () => flow.step(name, ({ id }) => post(path, id, body), { ...RETRY, attempts: Infinity })
+    saga.defer(() => flow.shield(undo))
   }
+
+  const payment = { order: flow.key, cents: cart.cents }
+  onFailure('refund', '/refunds', payment)
+  await flow.step('charge', ({ id }) => post('/charges', id, payment), RETRY)
+
+  const isApproved = await flow.receive('approval', { timeoutMs: DAY })
+  if (isApproved !== true) throw new Error('the order was not approved')
+
+  onFailure('recall', '/recalls', { order: flow.key })
+  const parcels = await flow.nursery('ship', async (nursery) => {
+    for (const [line, item] of cart.items.entries()) await nursery.start(`line ${line + 1}`, parcel, flow.key, item)
+  })
+
+  saga.move() // The order is complete, so nothing is undone.
+  return parcels
 })
 
 export const parcel = workflow(import.meta, 'parcel', async (flow, orderKey: string, item: string) => {

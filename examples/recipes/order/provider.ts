@@ -26,6 +26,7 @@ export function createProvider(report: (line: string) => void): Server {
       report(`order ${order}: shipped ${item}`)
     } else if (path === '/recalls') {
       recalled.add(order)
+      if (order === 'no-recall') return 422
       for (const sent of shipped.get(order) ?? []) report(`order ${order}: recalled ${sent}`)
     } else if (charged.delete(order)) {
       report(`order ${order}: refunded ${cents}`)

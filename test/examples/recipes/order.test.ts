@@ -40,6 +40,19 @@ async function untilStatus(mesh: TestMesh, clock: FakeClock, key: string, wanted
   await eventually(`the order is ${wanted}`, hasStatus, 20_000)
 }
 
+/** The provider acts on the next request for this path, but its answer never leaves. */
+function loseAnswer(path: string): { hasArrived: boolean } {
+  const lost = { hasArrived: false }
+  provider.prependListener('request', ({ url }: IncomingMessage, response: ServerResponse) => {
+    if (url !== path || lost.hasArrived) return
+    response.end = () => {
+      lost.hasArrived = true
+      return response
+    }
+  })
+  return lost
+}
+
 test.each([
   { key: '17', item: 'tea', status: 'done', requests: 1, effects: ['charged 250', 'shipped tea'] },
   { key: 'flaky', item: 'tea', status: 'done', requests: 2, effects: ['charged 250', 'shipped tea'] },
@@ -82,17 +95,50 @@ test('a replica that dies between the charge and its commit does not charge twic
   using clock = fakeClock()
   await using mesh = await openTestMesh({ logLevel: 'silent' })
   const first = await mesh.startActor('first', { modules })
-  // The answer to the first charge never leaves the provider.
-  provider.prependOnceListener('request', (_: IncomingMessage, response: ServerResponse) => {
-    response.end = () => response
-  })
+  const charging = loseAnswer('/charges')
   await mesh.act(() => order.get('17').signal('approval', true))
   await mesh.act(() => order.get('17').start({ items: ['tea'], cents: 250 }))
-  await eventually('the card is charged', () => ledger.length === 1)
+  await eventually('the card is charged', () => charging.hasArrived)
   await first.die()
   await mesh.startActor('second', { modules })
   await untilStatus(mesh, clock, '17', 'done')
   expect([ledger, charges]).toEqual([['charged 250', 'shipped tea'], 2])
+})
+
+/** Places an order, and cancels it when its parcel has left. */
+async function cancelWhileShipping(mesh: TestMesh, key: string): Promise<void> {
+  const sending = loseAnswer('/parcels')
+  await mesh.act(() => order.get(key).signal('approval', true))
+  await mesh.act(() => order.get(key).start({ items: ['tea'], cents: 250 }))
+  await eventually('the parcel has left', () => sending.hasArrived)
+  await mesh.act(() => order.get(key).cancel())
+}
+
+test.each(['/recalls', '/refunds'])(
+  'a cancel undoes each step once, newest first, despite a crash in %s',
+  async (path) => {
+    using clock = fakeClock()
+    await using mesh = await openTestMesh({ logLevel: 'silent' })
+    const first = await mesh.startActor('first', { modules })
+    const undoing = loseAnswer(path)
+    await cancelWhileShipping(mesh, '17')
+    await eventually('the request has arrived', () => undoing.hasArrived)
+    await first.die()
+    await mesh.startActor('second', { modules })
+    await untilStatus(mesh, clock, '17', 'cancelled')
+    expect(ledger).toEqual(['charged 250', 'shipped tea', 'recalled tea', 'refunded 250'])
+  },
+)
+
+test('an order whose recall is refused is still refunded, and fails with both errors', async () => {
+  using clock = fakeClock()
+  await using mesh = await openTestMesh({ modules, logLevel: 'silent' })
+  await cancelWhileShipping(mesh, 'no-recall')
+  await untilStatus(mesh, clock, 'no-recall', 'failed')
+  expect(ledger).toEqual(['charged 250', 'shipped tea', 'refunded 250'])
+  const { error } = await mesh.act(() => order.get('no-recall').read())
+  expect(error).toBeInstanceOf(SuppressedError)
+  expect(error).toMatchObject({ suppressed: { code: 'CANCELLED' }, error: { name: 'Refused' } })
 })
 
 test.each([true, false])('under any fault, an order with the approval %s is complete or undone', async (isApproved) => {
