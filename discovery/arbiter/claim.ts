@@ -82,20 +82,26 @@ export function newClaimId(): number {
 /**
  * Acquires a mesh-wide lock on a name, waiting while another actor holds it. A cancel point.
  *
- * The arbiter grants claims in order of waiting time, and the holder renews its lease automatically. A claim ends with
- * `release()`, its `await using` block or its actor. It also ends when no arbiter has answered for a lease (4.5 s in
- * profile `loopback`, 9 s in `lan`, 30 s in `wan`), always before the name is granted again. With mixed profiles, the
- * shortest among this actor and the electors applies.
+ * The arbiter grants a name to the caller that has waited longest. The claim ends with `release()`, its `await using`
+ * block or its actor.
  *
- * Holders keep their names when the arbiter changes. A new arbiter grants free names only after a grace period (6, 12
- * and 40 s). Only the side of a partition with a majority of the electors has an arbiter, so a name never has two holders.
+ * **A holder can lose its claim.** It has a lease, which greenroom renews in the background. If no arbiter answers
+ * until the lease ends, the claim's `signal` aborts. Only after that can another actor get the name. The election of a
+ * new arbiter does not by itself end a claim.
  *
- * A claim that gets no answer warns within 4.5, 9 or 15 s and then each minute, and goes on waiting. The warning names the
- * electors that are missing, or the actors between which there is no route.
+ * While the mesh has no arbiter, or this actor cannot reach it, `claim` waits. It logs a warning each minute, which
+ * names the missing electors or the missing route. See docs/guides/claims.md#when-claims-wait.
+ *
+ * The times depend on the profile. Where profiles differ, the lease is the shortest of this actor's and the electors'.
+ *
+ * - The lease lasts 4.5 s in `loopback`, 9 s in `lan` and 30 s in `wan`.
+ * - A new arbiter first lets the old leases end. So it grants no free name for 6 s in `loopback`, 12 s in `lan` and 40
+ *   s in `wan`.
+ * - The first warning comes within 4.5 s in `loopback`, 9 s in `lan` and 15 s in `wan`.
  *
  * @param name 1 to 256 bytes; unrelated to actor names
  * @throws NameTaken with `wait: false`, when another claim holds the name
- * @throws GreenroomError `NO_ARBITER` or `NO_ROUTE` with `wait: false`, in place of that warning
+ * @throws GreenroomError `NO_ARBITER` or `NO_ROUTE` with `wait: false`, when the first warning would be due
  * @throws LimitExceeded above 64 claims per actor, 10,000 per mesh or 1,000 waiting for one name
  * @throws Cancelled when the scope is cancelled; use `failAfter` for a timeout
  * @throws GreenroomError `NO_ACTOR` when no actor is running in this process

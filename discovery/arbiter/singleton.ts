@@ -66,7 +66,7 @@ export interface SingletonRun {
  * async function work({ token, signal }: SingletonRun): Promise<void> {
  *   while (!signal.aborted) await cleanUp(token)
  * }
- * await singleton('clean-up', work, { replicas: 3 })
+ * await singleton('clean-up', work)
  * ```
  */
 export async function singleton<T>(

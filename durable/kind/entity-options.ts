@@ -30,10 +30,10 @@ export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFiel
    * on after a restart.
    *
    * A query never leaves out a stale row. With fewer than 1,000, it computes their fields itself. With more, it waits
-   * for the repair, and after 30 s fails with `FIELDS_STALE`. A starting replica compares the first 1,000 entities with
-   * their stored fields, which finds most changes of a helper, but not all. If `fields` throws on a stored state,
-   * a deploy that finds it is refused. Otherwise `greenroom doctor` names the key, and queries that cover it fail with
-   * `FIELDS_FAILED`. Calls to that entity go on, so that it can be corrected.
+   * for the repair, and after 30 s fails with `FIELDS_STALE`. A new replica compares all rows with their stored fields,
+   * so it also finds a changed helper. If `fields` throws on a stored state, a deploy that finds it is refused.
+   * Otherwise `greenroom doctor` names the key, and queries that cover it fail with `FIELDS_FAILED`. Calls to that
+   * entity go on, so that it can be corrected.
    */
   readonly fields?: (state: State) => Fields
   /**

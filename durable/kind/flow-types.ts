@@ -118,7 +118,14 @@ export interface Flow<Signals = AnySignals> {
     body: (nursery: FlowNursery<Result>) => unknown,
     options?: FlowNurseryOptions,
   ): Promise<Record<string, Result>>
-  /** Runs clean-up, whose operations ignore the cancels of the run and of the nurseries around it. It first waits until the other branches have no further step. Inside a branch of a `Promise.all` that is still open, it waits only for their next wave. */
+  /**
+   * Runs clean-up, whose operations ignore the cancels of the run and of the nurseries around it. It first waits until
+   * the other branches have no further step. Inside a branch of a `Promise.all` that is still open, it waits only for
+   * their next wave.
+   *
+   * With a library such as p-map, it may begin earlier. That can happen if the library's branches have shields of their
+   * own, or if you call the library inside another branch.
+   */
   shield<Result>(body: () => Result): Promise<Awaited<Result>>
   /**
    * Sets the run's `shown`, which callers read, watch and query. It commits with the next operation, or within about a second

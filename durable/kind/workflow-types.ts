@@ -219,8 +219,8 @@ export interface WorkflowRun<Args extends unknown[] = any[], Result = any, Signa
    * that is durable. Returns false and changes nothing if nothing has failed.
    *
    * Finished steps and children stay finished, idempotency keys stay, and unread signals keep their order. Attempts and
-   * timeouts begin anew. Unfinished children go on, with the arguments that the code now gives them. If a clean-up itself
-   * has failed, a retry only finishes that.
+   * timeouts begin anew. Unfinished children go on, with the arguments that the code now gives them. If the run has ended
+   * at a failed step of its clean-up, a retry only finishes that clean-up.
    *
    * Where grants are required, it needs the rights `end` and `call WORKFLOW#$retry`, and with `from` or `restartChildren` also `call WORKFLOW#$restart`.
    *

@@ -23,7 +23,10 @@ export interface GrantFeatureOptions {
    * named mesh. Default `'open'`.
    *
    * Without the right, a call throws `RemoteActorError` whose `cause` is `NotGranted`, and a spawn throws `BootFailed`.
-   * A topic's messages are left out, with a warning.
+   * A topic's messages are left out, with a warning, and their publisher's `flush` throws.
+   *
+   * If the program starts actors on other hosts, those must require grants too. Under an open hosting root, its actors
+   * cannot use topics.
    */
   readonly grants?: 'open' | 'required'
 }

@@ -8,7 +8,8 @@ import type { ProcessOutput, RunProcessOptions } from './run-process-types.ts'
  * ends them, and so does the death of this process. A cancel point.
  *
  * A descendant that still holds the output when the program exits is waited for, with a warning after 5 seconds. If the
- * program has failed, the wait ends then. Any other descendant is ended, with a warning.
+ * program has failed, the wait ends then. Any other descendant is ended, with a warning. So if the program starts a
+ * daemon, redirect that with `>/dev/null 2>&1`, or the call lasts as long as the daemon.
  *
  * On macOS, a daemon is not ended: a descendant that has left the program's process group, and has lost its parent. On
  * Windows, only the program and the descendants that Node processes start are ended.

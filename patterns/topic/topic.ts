@@ -35,28 +35,17 @@ export interface Topic<T> {
    */
   flush(): Promise<void>
   /**
-   * Subscribes, and resolves once the mesh knows. The subscription ends when you leave its loop or dispose of it, or
-   * when the current scope is cancelled. Where messages were lost, a read throws `Lagged` with their number,
-   * which is `Infinity` if nobody could count them.
+   * Subscribes, and resolves once the mesh knows of it. The subscription ends when you leave its loop or dispose
+   * of it, or when the current scope is cancelled.
    *
-   * You can catch `Lagged` and read on, but a subscription closes if it is not read for a minute after that error. In a
-   * received message, small `Buffer`s share their underlying memory, as those from Node's own buffer pool do.
+   * If messages were lost, the next read throws `Lagged`. Its `missed` is their number, or `Infinity` if that is not
+   * known. You can catch the error and read on, but do so within a minute, or the subscription closes. The option
+   * `onLag` takes a function in place of the error.
    *
-   * These losses are not counted exactly:
+   * **Not every loss is reported.** If a publisher is killed, for example, nobody knows what it had queued. See
+   * docs/reference/scheduling.md#losses-that-are-not-counted.
    *
-   * - A publisher is killed. Its queue is lost, and nobody else knows how long it was.
-   * - A publisher ends while a subscriber's root is frozen or cut off. That subscriber is not told. The publisher logs
-   *   the number of messages.
-   * - A publishing root dies or is cut off. The roots that receive its topics log a warning that names it.
-   * - The mesh is partitioned. Lost messages are counted when the partition heals. For a subscription that was made
-   *   during the partition, the count may include some messages from just before it.
-   * - A root does not answer a new subscription in time. `subscribe()` logs a warning, and resolves anyway.
-   * - A publisher's root has no route to this one. Both log a warning with the cure. If it leaves before it has a route,
-   *   `missed` is `Infinity`.
-   *
-   * `missed` is `Infinity` if messages may have been lost and nobody could count them. Between members of a mesh, that
-   * otherwise happens only in a partition, and only if the publisher's tree exceeds one of two limits during it: it uses over
-   * 30,000 other topics after you subscribed, or it loses the subscribers of over 90,000 topics.
+   * Small `Buffer`s in a message share their underlying memory, as those from Node's own buffer pool do.
    *
    * @throws InvalidArgument naming the invalid option
    * @throws LimitExceeded if this actor already has 10,000 subscriptions

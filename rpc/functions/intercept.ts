@@ -73,6 +73,19 @@ export function mayIntercept(): boolean {
  * An interceptor calls `next()` once, or throws to refuse the call. It cannot replace the result, or hide an error. The
  * first one that was added is the outermost. Built-in calls, entities and workflows pass no interceptor.
  *
+ * - It can replace the function's error. A cancel, a timeout and a death keep their own.
+ * - Calls can overtake each other while an interceptor awaits.
+ * - `serve` sees the error of a result or an item that cannot be sent. Only a result's size is checked later.
+ * - For a stream or a context, `next()` rejects with `Cancelled` if the caller leaves early. The context of `serve`
+ *   holds for each item and for the clean-up.
+ * - For a service or a pool, `send` runs for each attempt, in the context of the code that made the call. For a portal
+ *   with `retry` it runs once, and each attempt has the same `meta`.
+ * - With `send`, a pool sends each task by itself, which slows tiny tasks. A task keeps its worker's slot meanwhile,
+ *   and its `timeoutMs` runs. So `send` cannot use the same pool.
+ * - For a broadcast, `send` runs for each recipient. Without `send`, the recipient's `peer` may be its own root.
+ * - The lender of a portal serves each call and sends it on, so it needs interceptors to pass `meta` along.
+ * - Topics and `setup` pass no interceptor. A function that `portal.invoke` or the command calls passes only `serve`.
+ *
  * @throws InvalidArgument unless `send` or `serve` is a function
  * @throws LimitExceeded if 64 are not yet disposed
  * @throws GreenroomError `NO_ACTOR` outside the actors of an open test mesh

@@ -96,7 +96,7 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
    * on this machine, or else that of the mesh's other machines, or else `loopback`.
    */
   readonly profile?: ProfileName
-  /** Which roots elect the arbiter; default the oldest live roots. */
+  /** Which roots elect the arbiter. Default: one, three or five machines with a port, which the arbiter chooses. */
   readonly arbiter?: ArbiterOptions
   /**
    * Which callers receive stack traces of errors thrown in this tree. Default `tree`, which means the actors under the
