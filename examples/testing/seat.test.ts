@@ -18,18 +18,6 @@ test('only one of two customers gets a seat', async () => {
   })
 })
 
-test('a hold ends after 15 minutes', async () => {
-  using clock = fakeClock()
-  await using mesh = await openTestMesh({ modules: [seats] })
-  await mesh.act(async () => {
-    await seat.run(hold, 'ada')
-    await clock.advance(14 * MINUTE_MS)
-    expect(await seat.read()).toMatchObject({ status: 'held' })
-    await clock.advance(MINUTE_MS)
-    expect(await seat.read()).toMatchObject({ status: 'free' })
-  })
-})
-
 test('a ticket that could not be mailed is sent again with the same key', async () => {
   const mail = vi.spyOn(globalThis, 'fetch')
   mail.mockResolvedValueOnce(new Response(null, { status: 503 })).mockResolvedValue(new Response())
@@ -48,14 +36,15 @@ test('a ticket that could not be mailed is sent again with the same key', async 
   expect(second).toEqual(first)
 })
 
-test('a hold and its timer outlast a crash', async () => {
+test('a hold ends after 15 minutes, despite a crash', async () => {
   using clock = fakeClock()
   await using mesh = await openTestMesh()
   const first = await mesh.startActor('first', { modules: [seats] })
   await mesh.act(() => seat.run(hold, 'ada'))
   await first.die()
   await mesh.startActor('second', { modules: [seats] })
+  await clock.advance(14 * MINUTE_MS)
   expect(await mesh.act(() => seat.read())).toMatchObject({ status: 'held', customer: 'ada' })
-  await clock.advance(15 * MINUTE_MS)
+  await clock.advance(MINUTE_MS)
   expect(await mesh.act(() => seat.read())).toMatchObject({ status: 'free' })
 })

@@ -42,7 +42,7 @@ async function greenroom(machines: Machines, host: Host, line: string, env: Node
 async function startProxy({ directory, hosts: [laptop, alpha, beta] }: Machines): Promise<Tool> {
   const servers = `server ${alpha!.address}:3000; server ${beta!.address}:3000;`
   const files = 'location / { proxy_pass http://files; proxy_connect_timeout 2s; }'
-  const example = nginxExample('operations/networks.md')
+  const example = nginxExample('reference/domains.md')
   const [map] = /^map \$http_upgrade .*/m.exec(example)!
   const location = `{ proxy_pass http://site; ${example.match(/^ {2}proxy_.*/gm)!.join(' ')} }`
   const http = `upstream site { ${servers} } upstream files { ${servers} } ${map}

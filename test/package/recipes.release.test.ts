@@ -33,7 +33,7 @@ describe.skipIf(reason !== undefined)(
     expectNothingLeft(10_000)
 
     test('the tests of the page pass in a project of their own', async () => {
-      expect(await new Laptop(project, 0).asWritten('npx vitest run', { NO_COLOR: '1' })).toMatch(/Tests +6 passed/)
+      expect(await new Laptop(project, 0).asWritten('npx vitest run', { NO_COLOR: '1' })).toMatch(/Tests +5 passed/)
     })
 
     test('the web service runs without a host', async () => {

@@ -16,7 +16,7 @@ describe.skipIf(whyNoNetwork() !== undefined || !hasTools('nginx', 'openssl'))('
     const { directory } = hosts.machines
     await hosts.serve('alpha', 'beta')
     await execute('openssl', CERTIFY.split(' '), directory)
-    const block = nginxExample('operations/networks.md')
+    const block = nginxExample('reference/domains.md')
       .replaceAll('10.0.0.1', hosts.alpha.address)
       .replaceAll('10.0.0.2', hosts.beta.address)
       .replaceAll('/etc/ssl/', join(directory, '/'))
