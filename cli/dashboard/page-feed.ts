@@ -5,7 +5,7 @@ import { describeFailure } from '../kit/command-error.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import type { MeshView } from '../kit/mesh/mesh-view.ts'
 import { MeshFeed } from '../kit/model/mesh-feed.ts'
-import { type ActorView, MeshModel } from '../kit/model/mesh-model.ts'
+import { type ActorView, MAX_MODEL_EVENTS, MeshModel } from '../kit/model/mesh-model.ts'
 import { MAX_ASKED_A_ROUND, type MeshReader } from '../kit/model/mesh-reader.ts'
 import { FEATURE_POLLS } from '../feature-views/features.ts'
 import { actorDetail } from './actor-rows.ts'
@@ -58,6 +58,12 @@ export class PageFeed {
     return this.model.events
       .filter(isWanted)
       .map((event) => eventRow(event, this.model.repeat(event), this.model.instances))
+  }
+
+  /** Asks the mesh for its recent events, and returns them oldest first. */
+  async readPast(): Promise<TimelineRow[]> {
+    const past = await Array.fromAsync(this.observer?.events({ recent: MAX_MODEL_EVENTS, follow: false }) ?? [])
+    return past.toSorted((a, b) => a.at - b.at).map((event) => eventRow(event, undefined, this.model.instances))
   }
 
   gossip(): Gossip | undefined {

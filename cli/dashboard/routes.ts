@@ -62,10 +62,13 @@ export class Routes {
       }
       case 'POST /why': {
         const { actor } = await readBody<{ actor: string }>(request, WHY, 'actor')
-        return await this.#query(
-          response,
-          async () => await explainEnd(stored, this.#feed?.events() ?? [], actor, this.#feed?.model.instances),
-        )
+        return await this.#query(response, async () => {
+          const feed = this.#feed
+          const why = await explainEnd(stored, feed?.events() ?? [], actor, feed?.model.instances)
+          if (why.state !== 'absent' || feed === undefined) return why
+          // Just after a page has opened, the feed still lacks the past events.
+          return await explainEnd(undefined, await feed.readPast(), actor)
+        })
       }
       case 'POST /act': {
         this.#checkMayAct()

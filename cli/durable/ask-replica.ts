@@ -23,8 +23,7 @@ export async function askReplica<T>(
   timeoutMs: number = ASKED_REPLICA_MS,
 ): Promise<T> {
   const replicas = entityReplicas(meshView.members()).filter(({ kinds }) => kinds.includes(kind))
-  if (replicas.length === 0)
-    throw new Error(`no actor serves '${kind}' now: 'greenroom entities' opens the store itself`)
+  if (replicas.length === 0) throw new Error(`no actor serves '${kind}' now: start one that has it in its modules`)
   // In a rolling deploy, the youngest replicas have the newest code.
   const inOrder = replicas.toReversed().toSorted((a, b) => Number(isFit(b)) - Number(isFit(a)))
   const errors: unknown[] = []

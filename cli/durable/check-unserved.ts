@@ -2,11 +2,10 @@
 import type { MeshView } from '../kit/mesh/mesh-view.ts'
 import { visible } from '../kit/output/text.ts'
 import { type Finding, note, problem } from '../kit/views/finding.ts'
-import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { askWithin, reasonOf } from '../../nursery/inspect/ask-all.ts'
-import { countIfOpen, type WorkflowCounts } from '../../durable/workflow/read/stored-workflows.ts'
-import { hasChosenStore, openChosenStore } from './entities/with-store.ts'
-import { askForUnserved, describeUnserved, findWorkflowsIn, SERVE_IT } from './runs/unserved.ts'
+import type { WorkflowCounts } from '../../durable/workflow/read/stored-workflows.ts'
+import { askForUnserved, countStoredRuns, describeUnserved, SERVE_IT } from './runs/unserved.ts'
 import { entityReplicas } from './store-faults.ts'
 
 const CHECK = 'runs'
@@ -18,15 +17,9 @@ export async function checkUnserved(meshView: MeshView, timeoutMs: number): Prom
   return [...found.map(judge), ...gaps.map((gap) => note(CHECK, gap))]
 }
 
-/** Reads `GREENROOM_STORE`, or else the mesh's file if this machine has one. */
 export async function checkStoredRuns(mesh: string, timeoutMs: number): Promise<Finding[]> {
-  const read = async (): Promise<WorkflowCounts[]> => {
-    await using store = await openChosenStore({ mesh })
-    return await countIfOpen(store, await findWorkflowsIn(store))
-  }
   try {
-    if (!hasChosenStore({ mesh })) return []
-    return (await askWithin(timeoutMs, async () => await untilCancelled(currentScope(), read()))).map(judge)
+    return (await askWithin(timeoutMs, async () => await countStoredRuns(mesh))).map(judge)
   } catch (error) {
     currentScope().throwIfCancelled()
     const what = `the store was not checked for runs that no actor serves: ${reasonOf(error)}`

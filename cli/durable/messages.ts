@@ -37,6 +37,8 @@ export interface StateAnswer {
   readonly state: string
   /** Characters that were cut off its end. */
   readonly omitted: number
+  /** False if `state` is only the kind's initial one. Undefined if the keys cannot be listed. */
+  readonly isStored: boolean | undefined
 }
 
 /** Entities in one page of a list. */
@@ -88,6 +90,18 @@ export interface ValueQuery {
 export type TroubleCounts =
   | { readonly workflow: string; readonly failed: number; readonly stuck: number }
   | { readonly workflow: string; readonly error: string }
+
+/** A workflow that has open runs and no replica. `runs` says how many it has of each status. */
+export interface UnservedRow {
+  readonly workflow: string
+  readonly runs: string
+}
+
+/** What a retry of a failed run would answer. Both are null if it would simply go on. */
+export interface RetryOutlook {
+  readonly refusal: string | null
+  readonly warning: string | null
+}
 
 export interface SteerRequest {
   readonly act: 'cancel' | 'retry' | 'kill'

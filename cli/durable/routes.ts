@@ -119,7 +119,40 @@ async function showState(meshView: MeshView, request: IncomingMessage): Promise<
   const read = (portal: Portal): Promise<unknown> => portal.call(`${query.kind}#${READ}`, key)
   const state = await askReplica(meshView, query.kind, read).catch(refuse)
   const shown = inspect(state, STATE_FORMAT)
-  return { state: visibleLines(shown.slice(0, MAX_SHOWN_STATE)), omitted: Math.max(0, shown.length - MAX_SHOWN_STATE) }
+  // No key with this prefix comes before the key itself.
+  const keys = await firstKeys(meshView, query.kind, key, 1)
+  return {
+    state: visibleLines(shown.slice(0, MAX_SHOWN_STATE)),
+    omitted: Math.max(0, shown.length - MAX_SHOWN_STATE),
+    isStored: keys && keys[0] === key,
+  }
+}
+
+/** The first stored keys with a prefix. Returns undefined if no replica lists them. */
+export async function firstKeys(
+  meshView: MeshView,
+  kind: string,
+  prefix: string,
+  count: number,
+): Promise<string[] | undefined> {
+  const list = async (portal: Portal): Promise<string[]> => {
+    const keys: string[] = []
+    // The option `limit` would need a store that can query.
+    for await (const item of portal.stream(`${kind}#${LIST}`, { prefix })) {
+      keys.push(keyOf(item, portal))
+      if (keys.length === count) break
+    }
+    return keys
+  }
+  return await askReplica(meshView, kind, list).catch(() => {
+    currentScope().throwIfCancelled()
+    // The keys only add to another answer, which a missing right to list them must not spoil.
+    return undefined
+  })
+}
+
+function keyOf(item: unknown, { name }: Portal): string {
+  return shape.read(ITEM, item, (why) => new Error(`the answer of ${name} is malformed: ${why}`)).key
 }
 
 async function repair(meshView: MeshView, request: IncomingMessage): Promise<{ message: string }> {
@@ -165,7 +198,7 @@ async function listKeys(portal: Portal, { kind, prefix, after, where = '' }: Key
   const items: KeyList['items'][number][] = []
   for await (const item of portal.stream(`${kind}#${LIST}`, { prefix, after, ...query })) {
     if (items.length === KEY_PAGE) return { items, hasMore: true }
-    const { key } = shape.read(ITEM, item, (why) => new Error(`the answer of ${portal.name} is malformed: ${why}`))
+    const key = keyOf(item, portal)
     if (isQueueKey(key)) continue
     const state = inspect((item as { state: unknown }).state, SUMMARY_FORMAT)
     const summary = state.length > SUMMARY_LENGTH ? `${state.slice(0, SUMMARY_LENGTH).toWellFormed()}…` : state

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact'
 import { useEffect, useErrorBoundary } from 'preact/hooks'
 import { clock } from '../../kit/page/format.ts'
+import { FEATURE_PAGES } from './features.ts'
 import { KEYS, overlay, showOverlay } from './keys.ts'
 import { Badge, Empty } from '../../kit/page/parts/basics.tsx'
 import { Dialog } from '../../kit/page/parts/dialog.tsx'
@@ -52,8 +53,14 @@ export function App(): VNode {
         </Dialog>
       )}
       <Toasts />
+      <FeatureData />
     </>
   )
+}
+
+function FeatureData(): null {
+  for (const { useData } of FEATURE_PAGES) useData?.()
+  return null
 }
 
 function Header(): VNode {

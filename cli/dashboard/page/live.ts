@@ -4,7 +4,7 @@ import { type Focus, MAX_VISIBLE_ACTORS, PAGE_HEARTBEAT_MS, type Update } from '
 import { post, request } from '../../kit/page/request.ts'
 import { route } from '../../kit/page/route.ts'
 import { applyUpdate, connection, hello, openedId, refusal } from '../../kit/page/state.ts'
-import { token } from '../../kit/page/stored.ts'
+import { settleToken, token } from '../../kit/page/stored.ts'
 
 const RETRY_MS = 1_500
 const FOCUS_MS = 1_000
@@ -30,7 +30,7 @@ async function keepReading(stop: AbortSignal): Promise<void> {
     if (stop.aborted) return
     refusal.value = refused?.text
     connection.value = refused?.status === 401 ? 'locked' : 'lost'
-    if (refused?.status === 401) return
+    if (refused?.status === 401) return settleToken(false)
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
   }
 }
@@ -44,6 +44,7 @@ async function read(stop: AbortSignal): Promise<{ status: number; text: string }
   try {
     const response = await request('/live', { signal: AbortSignal.any([stop, over.signal]) })
     if (!response.ok) return { status: response.status, text: await response.text() }
+    settleToken(true)
     const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader()
     for (let rest = ''; ;) {
       const { done, value } = await reader.read()

@@ -22,7 +22,7 @@ interface Result {
 export function SearchDialog({ onClose }: { onClose: () => void }): VNode {
   const [query, setQuery] = useState('')
   const [cursor, setCursor] = useState(0)
-  const results = resultsFor(query.trim())
+  const results = useResults(query.trim())
   const chosen = Math.min(cursor, results.length - 1)
   const onKeyDown = (event: KeyboardEvent): void => {
     if (event.isComposing) return
@@ -44,7 +44,7 @@ export function SearchDialog({ onClose }: { onClose: () => void }): VNode {
           aria-expanded
           aria-controls="results"
           aria-activedescendant={`result-${chosen}`}
-          placeholder="Name, peer id, tag, group, machine, pool or topic"
+          placeholder="Name, peer id, tag, group, machine, pool, topic or run"
           spellcheck={false}
           value={query}
           onKeyDown={onKeyDown}
@@ -67,7 +67,7 @@ export function SearchDialog({ onClose }: { onClose: () => void }): VNode {
   )
 }
 
-function resultsFor(q: string): Result[] {
+function useResults(q: string): Result[] {
   const found = [...actors.value.values()].filter(actorMatcher(q))
   found.sort((a, b) => Number(b.name === q) - Number(a.name === q))
   const results = found.slice(0, SHOWN_ACTORS).map(({ name, id, tone, root }): Result => {
@@ -82,9 +82,10 @@ function resultsFor(q: string): Result[] {
     const label = `${first.kind} ${first.name}${others.length > 0 ? ` and ${others.length} more` : ''}`
     results.push({ label, note: 'Pools & services', to: href('pools', { q }) })
   }
-  for (const { path, label, search } of FEATURE_PAGES.flatMap(({ view }) => view ?? [])) {
-    const names = search?.(matches) ?? []
-    if (names.length > 0) results.push({ label: names.join(', '), note: label, to: href(path, { q }) })
-  }
+  for (const { label: note, useSearch } of FEATURE_PAGES.flatMap(({ view }) => view ?? []))
+    results.push(...(useSearch?.(q) ?? []).map((result) => ({ ...result, note })))
+  // A workflow's name also matches the actors that serve it.
+  const isExact = ({ label }: Result): number => Number(` ${label}`.endsWith(` ${q}`))
+  results.sort((a, b) => isExact(b) - isExact(a))
   return [...results, { label: q ? `Entries with “${q}”` : 'All entries', note: 'History', to: href('history', { q }) }]
 }

@@ -56,7 +56,15 @@ export const entityPage: FeaturePage = {
     label: 'Entities',
     Page: Entities,
     isUsed: () => entityKinds.value.length > 0,
-    search: (matches) => matchingKinds(matches).map(({ name }) => name),
+    useSearch(q) {
+      // A workflow is a kind too, but its runs are what is looked for.
+      const kinds = matchingKinds(textMatcher(q)).filter(
+        ({ replicas }) => !figuresOf(replicas).some(({ runs }) => runs),
+      )
+      return kinds.length === 0
+        ? []
+        : [{ label: kinds.map(({ name }) => name).join(', '), to: href('entities', { q }) }]
+    },
   },
   ActorFigures: ServedKinds,
 }
@@ -91,9 +99,10 @@ function Entities(): VNode {
         <Filter label="Filter by kind" />
       </div>
       {shown.length === 0 && (
-        <Empty icon="entity" title={q ? 'Nothing matches' : 'No entities'}>
+        <Empty icon="entity" title={q ? 'Nothing matches' : 'No actor serves entities'}>
           <p>
-            They appear when an actor serves a module that was declared with <code>entity</code>.
+            They appear when an actor serves a module that was declared with <code>entity</code>. Until then,{' '}
+            <code>greenroom entities</code> reads the stored ones.
           </p>
         </Empty>
       )}

@@ -55,6 +55,13 @@ function Found({ query, revision }: { query: { kind: string; key: string }; revi
   return (
     <>
       {error !== undefined && <p class="aside bad toned">No state: {error}</p>}
+      {value !== undefined && value.isStored !== true && (
+        <p class="aside warn toned">
+          {value.isStored === false
+            ? 'No state is stored under this key. This is the initial state of its kind.'
+            : 'The keys cannot be listed, so this may be the initial state of a key that was never stored.'}
+        </p>
+      )}
       {value !== undefined && (
         <pre aria-label="State" tabIndex={0}>
           {value.state}

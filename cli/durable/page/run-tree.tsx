@@ -9,7 +9,7 @@ import { Dialog } from '../../kit/page/parts/dialog.tsx'
 import { useQuery } from '../../kit/page/request.ts'
 import { hrefWith } from '../../kit/page/route.ts'
 import { hello, isLive } from '../../kit/page/state.ts'
-import type { SteerRequest, ValueQuery } from '../messages.ts'
+import type { RetryOutlook, SteerRequest, ValueQuery } from '../messages.ts'
 import { Key } from './key.tsx'
 
 const TICK_MS = 1_000
@@ -44,6 +44,12 @@ export function RunTree({ run }: { run: Target }): VNode {
   const card = useRef<HTMLElement>(null)
   useEffect(() => card.current!.scrollIntoView({ block: 'nearest' }), [])
   const top = rows?.[0]
+  const mayAct = top !== undefined && hello.value?.mayAct === true
+  // Only a dry run can tell whether a failed run may go on.
+  const hasFailed = mayAct && top.status === 'failed'
+  const asked = useQuery<RetryOutlook>('/runs/outlook', hasFailed ? run : undefined, String(top?.ms), false)
+  const outlook = hasFailed ? asked : {}
+  const whyNoRetry = outlook.error ?? outlook.value?.refusal
   return (
     <section ref={card} class="card entity run-tree" aria-label="Run">
       <header>
@@ -51,11 +57,12 @@ export function RunTree({ run }: { run: Target }): VNode {
         <Key text={run.key} />
         {top?.traceId !== undefined && <small>trace {top.traceId}</small>}
         <span class="repairs">
-          {top !== undefined && hello.value?.mayAct && <Acts run={run} status={top.status!} />}
+          {mayAct && <Acts run={run} rows={rows!} outlook={outlook.value} />}
           <a href={hrefWith({ run: undefined })}>Close</a>
         </span>
       </header>
       {error !== undefined && <p class="aside bad toned">No tree: {error}</p>}
+      {whyNoRetry && <p class="aside">No retry: {whyNoRetry}.</p>}
       {top?.status === 'new' && <p class="aside">This run was never started, or has been deleted.</p>}
       <ul aria-label="Steps and children">
         {top !== undefined && top.status !== 'new' && <Rows rows={rows!} top={top} />}
@@ -162,11 +169,29 @@ function Heading({ row, top, children }: RenderableProps<Omit<RowProps, 'run'>>)
   )
 }
 
-function Acts({ run, status }: { run: Target; status: RunStatus }): VNode {
-  const [asked, setAsked] = useState<SteerRequest['act']>()
-  const mayRetry = status === 'stuck' || status === 'failed' || status === 'waiting'
+/** The acts that would change a run in its present state. */
+function possibleActs(rows: readonly TreeRow[], outlook: RetryOutlook | undefined): SteerRequest['act'][] {
+  const { status = 'new', isCancelling } = rows[0]!
+  const awaitsAttempt = rows.some((row) => row.depth === 1 && row.type === 'step' && row.status === 'waiting')
   const isOpen = status !== 'new' && !hasEnded({ status })
-  const offered = [...(mayRetry ? (['retry'] as const) : []), ...(isOpen ? (['cancel', 'kill'] as const) : [])]
+  const isPossible = {
+    retry: status === 'stuck' || (status === 'waiting' && awaitsAttempt) || outlook?.refusal === null,
+    cancel: isOpen && !isCancelling,
+    kill: isOpen,
+  }
+  return (['retry', 'cancel', 'kill'] as const).filter((act) => isPossible[act])
+}
+
+function Acts({
+  run,
+  rows,
+  outlook,
+}: {
+  run: Target
+  rows: readonly TreeRow[]
+  outlook: RetryOutlook | undefined
+}): VNode {
+  const [asked, setAsked] = useState<SteerRequest['act']>()
   const close = (): void => setAsked(undefined)
   const confirm = (event: SubmitEvent): void => {
     event.preventDefault()
@@ -175,8 +200,13 @@ function Acts({ run, status }: { run: Target; status: RunStatus }): VNode {
   }
   return (
     <>
-      {offered.map((act) => (
-        <button class={act === 'kill' ? 'bad toned' : ''} disabled={!isLive.value} onClick={() => setAsked(act)}>
+      {possibleActs(rows, outlook).map((act) => (
+        <button
+          key={act}
+          class={act === 'kill' ? 'bad toned' : ''}
+          disabled={!isLive.value}
+          onClick={() => setAsked(act)}
+        >
           {ACTS[act].label}
         </button>
       ))}
@@ -186,6 +216,7 @@ function Acts({ run, status }: { run: Target; status: RunStatus }): VNode {
             <p>
               {run.workflow} <bdi>{run.key}</bdi> {ACTS[asked].effect}
             </p>
+            {outlook?.warning && <p class="note">It {outlook.warning}.</p>}
             <footer>
               <button type="button" autofocus onClick={close}>
                 Leave it

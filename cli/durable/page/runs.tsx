@@ -1,14 +1,16 @@
-import { computed } from '@preact/signals'
+import { computed, signal } from '@preact/signals'
 import type { VNode } from 'preact'
+import { useEffect } from 'preact/hooks'
 import { STARTED_STATUSES } from '../../../durable/kind/run-state.ts'
 import type { FeaturePage } from '../../kit/page/feature-page.ts'
 import { clock, count, duration } from '../../kit/page/format.ts'
 import { Badge, Empty, Filter, Segments } from '../../kit/page/parts/basics.tsx'
 import { type Column, Table } from '../../kit/page/parts/table.tsx'
-import { useQuery } from '../../kit/page/request.ts'
+import { type Answer, useQuery } from '../../kit/page/request.ts'
 import { choose, href, hrefWith, route } from '../../kit/page/route.ts'
-import { actors } from '../../kit/page/state.ts'
-import { type EntityReading, RUN_PAGE, type RunSummary, type TroubleCounts } from '../messages.ts'
+import { textMatcher } from '../../kit/page/search.ts'
+import { actors, isLive } from '../../kit/page/state.ts'
+import { type EntityReading, RUN_PAGE, type RunSummary, type TroubleCounts, type UnservedRow } from '../messages.ts'
 import { Key } from './key.tsx'
 import { Queues } from './queues.tsx'
 import { RunTree, Status, useTicks } from './run-tree.tsx'
@@ -25,6 +27,10 @@ const workflows = computed((): Map<string, number> => {
   return new Map([...found].sort(([a], [b]) => (a < b ? -1 : 1)))
 })
 
+const unservedAnswer = signal<Answer<UnservedRow[]>>({})
+/** The workflows that have open runs, and no actor that serves them. */
+const unserved = computed(() => (unservedAnswer.value.value ?? []).filter((one) => !workflows.value.has(one.workflow)))
+
 const COUNT_MS = 5_000
 const MAX_LINKS = 8
 
@@ -33,27 +39,80 @@ export const runPage: FeaturePage = {
     path: 'runs',
     label: 'Runs',
     Page: Runs,
-    isUsed: () => workflows.value.size > 0,
+    isUsed: () => workflows.value.size + unserved.value.length > 0,
+    useSearch,
   },
-  MapNotes: () => (workflows.value.size === 0 ? null : <RunTroubles workflows={[...workflows.value.keys()]} />),
+  useData() {
+    const answer = useQuery<UnservedRow[]>('/runs/unserved', isLive.value ? {} : undefined, servedNames().join(), false)
+    useEffect(() => {
+      unservedAnswer.value = answer
+    }, [answer])
+  },
+  MapNotes: () => (
+    <>
+      <Unserved />
+      {workflows.value.size > 0 && <RunTroubles workflows={servedNames()} />}
+    </>
+  ),
+}
+
+function servedNames(): string[] {
+  return [...workflows.value.keys()]
+}
+
+/** Finds workflows by name, and runs by the start of their keys. */
+function useSearch(prefix: string): { label: string; to: string }[] {
+  const query = prefix === '' || workflows.value.size === 0 ? undefined : { workflows: servedNames(), prefix }
+  // A search that fails finds no runs. The view has the same filter, and shows its error.
+  const { value = [] } = useQuery<Pick<RunSummary, 'workflow' | 'key'>[]>('/runs/search', query, '', false)
+  const matches = textMatcher(prefix)
+  const names = [...servedNames(), ...unserved.value.map(({ workflow }) => workflow)].filter(matches)
+  // The answer may be for an earlier text.
+  const runs = value.filter(({ key }) => query !== undefined && key.includes(prefix))
+  return [
+    ...names.map((workflow) => ({ label: workflow, to: href('runs', { workflow }) })),
+    ...runs
+      .toSorted((a, b) => a.key.length - b.key.length)
+      .map(({ workflow, key }) => ({
+        label: `${workflow} ${key}`,
+        to: href('runs', { workflow, run: `${workflow}/${key}` }),
+      })),
+  ].slice(0, MAX_LINKS)
+}
+
+function Unserved(): VNode {
+  return (
+    <>
+      {unserved.value.map(({ workflow, runs }) => (
+        <p class="note" role="alert">
+          <b>No actor serves the workflow {workflow}.</b> Its runs are stored: {runs}. Open ones go on once an actor has
+          it in its modules, and <code>greenroom runs {workflow}</code> lists them.
+        </p>
+      ))}
+    </>
+  )
 }
 
 function Runs(): VNode {
   const { run } = route.value.choices
   const [, ofRun, key = ''] = /^([^/]+)\/(.*)$/s.exec(run ?? '') ?? []
-  const workflow = route.value.choices['workflow'] ?? [...workflows.value.keys()][0]
+  const workflow = route.value.choices['workflow'] ?? servedNames()[0]
+  const { error } = unservedAnswer.value
   return (
     <>
       <div class="toolbar">
         <h1>Runs</h1>
         <Filter label="Keys that begin with" />
       </div>
+      <Unserved />
+      {error !== undefined && <p class="note">There may be runs that no actor serves: {error}</p>}
       {ofRun !== undefined && <RunTree key={run} run={{ workflow: ofRun, key }} />}
       <Queues />
-      {workflow === undefined ? (
-        <Empty icon="clock" title="No workflows">
+      {workflow === undefined || workflows.value.size === 0 ? (
+        <Empty icon="clock" title="No actor serves a workflow">
           <p>
-            They appear when an actor serves a module that was declared with <code>workflow</code>.
+            Runs appear when an actor serves a module that was declared with <code>workflow</code>. Until then,{' '}
+            <code>greenroom runs</code> reads the stored ones.
           </p>
         </Empty>
       ) : (
@@ -98,7 +157,7 @@ function RunList({ workflow }: { workflow: string }): VNode {
           value={workflow}
           onChange={(event) => choose({ workflow: event.currentTarget.value })}
         >
-          {Array.from(workflows.value.keys(), (name) => (
+          {Array.from(new Set([...servedNames(), workflow]), (name) => (
             <option key={name}>{name}</option>
           ))}
         </select>

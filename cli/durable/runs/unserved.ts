@@ -1,13 +1,20 @@
-// Finds the open runs of workflows that no actor serves, for `runs` and `doctor`.
+// Finds the open runs of workflows that no actor serves, for `runs`, `doctor` and the dashboard.
 import type { MeshView } from '../../kit/mesh/mesh-view.ts'
 import { showCount, showRef, visible } from '../../kit/output/text.ts'
 import * as shape from '../../../node/input/shapes.ts'
+import { currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import { askAll, unanswered } from '../../../nursery/inspect/ask-all.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { RUN_UNSERVED } from '../../../durable/admin/builtins.ts'
 import type { BulkStore } from '../../../durable/store/format.ts'
 import { StoredRuns } from '../../../durable/workflow/read/stored-runs.ts'
-import { countOpen, findStoredWorkflows, type WorkflowCounts } from '../../../durable/workflow/read/stored-workflows.ts'
+import {
+  countIfOpen,
+  countOpen,
+  findStoredWorkflows,
+  type WorkflowCounts,
+} from '../../../durable/workflow/read/stored-workflows.ts'
+import { hasChosenStore, openChosenStore } from '../entities/with-store.ts'
 import { type EntityReplica, entityReplicas } from '../store-faults.ts'
 
 export const SERVE_IT =
@@ -57,6 +64,15 @@ export async function askForUnserved(meshView: MeshView, timeoutMs: number): Pro
     ({ actor, silent }) => `${showRef(actor)} has not looked for runs that no actor serves: ${silent}`,
   )
   return { found: [...found.values()], gaps }
+}
+
+/** For a mesh without replicas. Reads `GREENROOM_STORE`, or else the mesh's file if this machine has one. @throws StoreFailed */
+export async function countStoredRuns(mesh: string): Promise<WorkflowCounts[]> {
+  const read = async (): Promise<WorkflowCounts[]> => {
+    await using store = await openChosenStore({ mesh })
+    return await countIfOpen(store, await findWorkflowsIn(store))
+  }
+  return hasChosenStore({ mesh }) ? await untilCancelled(currentScope(), read()) : []
 }
 
 /** Returns all workflows of a store, also those that have nothing but starts from an entity or a parent. @throws StoreFailed */

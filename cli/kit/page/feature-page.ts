@@ -4,6 +4,8 @@ import type { ActorRow } from '../routes/messages.ts'
 /** The parts that a feature adds to the page. They show the fields that its `FeatureView` sends. */
 export interface FeaturePage {
   readonly view?: PageView
+  /** A hook that runs in every view, for data that the live stream lacks. */
+  readonly useData?: () => void
   /** Notes above the map. */
   readonly MapNotes?: FunctionComponent
   /** Notes at the top of an actor's page. */
@@ -20,6 +22,6 @@ export interface PageView {
   readonly Page: FunctionComponent
   /** Whether its tab is shown; default always. */
   readonly isUsed?: () => boolean
-  /** The names of its items that match a search. */
-  readonly search?: (matches: (text: string) => boolean) => string[]
+  /** Its items that match a search, with their addresses. It is a hook, so it may ask the server. */
+  readonly useSearch?: (query: string) => { readonly label: string; readonly to: string }[]
 }

@@ -21,8 +21,9 @@ export interface Totals {
   unhealthy: number
   served: number
   failed: number
-  cpu: number
-  rss: number
+  /** Undefined unless a process was measured. Its threads may answer while it is silent. */
+  cpu?: number
+  rss?: number
 }
 
 const collator = new Intl.Collator('en', { numeric: true })
@@ -59,7 +60,7 @@ export function hostOf({ deployedOn }: ActorRow, actors: ReadonlyMap<string, Act
 }
 
 export function totalsOf(actors: readonly ActorRow[]): Totals {
-  const totals = { measured: 0, unhealthy: 0, served: 0, failed: 0, cpu: 0, rss: 0 }
+  const totals: Totals = { measured: 0, unhealthy: 0, served: 0, failed: 0 }
   for (const actor of actors) {
     const { reading } = actor
     if (isUnhealthy(actor)) totals.unhealthy += 1
@@ -69,8 +70,8 @@ export function totalsOf(actors: readonly ActorRow[]): Totals {
     totals.failed += reading.failed ?? 0
     // A thread is included in the figures of its process.
     if (reading.isThread) continue
-    totals.cpu += reading.cpu
-    totals.rss += reading.rss
+    totals.cpu = (totals.cpu ?? 0) + reading.cpu
+    totals.rss = (totals.rss ?? 0) + reading.rss
   }
   return totals
 }

@@ -20,24 +20,31 @@ export async function post<T>(path: string, body: object, signal: AbortSignal | 
   return (await response.json()) as T
 }
 
-/** Runs a query, and again after new events or with a new `revision`. The last answer stays until the next arrives. */
-export function useQuery<T>(
-  path: string,
-  body: object,
-  revision: string = '',
-): { readonly value?: T; readonly error?: string } {
-  const [result, setResult] = useState<{ value?: T; error?: string }>({})
+export interface Answer<T> {
+  readonly value?: T
+  readonly error?: string
+}
+
+/**
+ * Runs a query, and again after new events or with a new `revision`. The last answer stays until the next arrives.
+ *
+ * @param body undefined to send nothing
+ * @param followsEvents false for a costly query
+ */
+export function useQuery<T>(path: string, body: object | undefined, revision = '', followsEvents = true): Answer<T> {
+  const [result, setResult] = useState<Answer<T>>({})
   const isFirst = useRef(true)
   const latest = useRef(revision)
   latest.current = revision
   const isOpen = connection.value === 'open'
   useEffect(() => {
-    if (!isOpen) return undefined
+    if (!isOpen || body === undefined) return undefined
     const stop = new AbortController()
     let last = { at: -Infinity, events: events.peek(), revision }
     const run = async (): Promise<void> => {
       const started = performance.now()
-      if (events.peek() !== last.events || latest.current !== last.revision || started - last.at > IDLE_REFRESH_MS) {
+      const hasNews = followsEvents && events.peek() !== last.events
+      if (hasNews || latest.current !== last.revision || started - last.at > IDLE_REFRESH_MS) {
         last = { at: started, events: events.peek(), revision: latest.current }
         const next = await post<T>(path, body, stop.signal).then(
           (value) => ({ value }),

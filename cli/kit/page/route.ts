@@ -1,6 +1,6 @@
 // The address holds the view and all its choices, as in #/actors?q=cart&sort=cpu.
 import { signal } from '@preact/signals'
-import { takeToken } from './stored.ts'
+import { tryToken } from './stored.ts'
 
 type Choices = Readonly<Record<string, string | undefined>>
 
@@ -30,12 +30,10 @@ export function choose(choices: Choices): void {
 }
 
 function readAddress(): void {
-  if (location.hash.startsWith('#token=')) {
-    takeToken(location.hash)
-    // A view may follow the token, as in #token=…/stage.
-    const [, first] = location.hash.split('/')
-    history.replaceState(null, '', first ? href(first) : hrefWith({}))
-  }
+  // A view may follow the token, as in #token=…/actor?id=cart.
+  const [hasToken, given, rest] = /^#token=(\w*)#?(\/.+)?/.exec(location.hash) ?? []
+  if (given) tryToken(given)
+  if (hasToken) history.replaceState(null, '', rest ? `#${rest}` : hrefWith({}))
   const [, view = '', query] = /^#\/([^?]*)\??(.*)$/.exec(location.hash) ?? []
   const choices = Object.fromEntries(new URLSearchParams(query))
   const before = route.value

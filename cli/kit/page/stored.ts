@@ -2,6 +2,7 @@
 import { effect, type Signal, signal } from '@preact/signals'
 
 export const token: Signal<string> = signal('')
+let formerToken = ''
 /** `light` or `dark`; empty to follow the system. */
 const theme = signal('')
 
@@ -19,9 +20,17 @@ export function toggleTheme(): void {
   theme.value = wantsDark === isSystemDark ? '' : wantsDark ? 'dark' : 'light'
 }
 
-/** Takes the token from a printed address, or from the token alone. */
-export function takeToken(text: string): void {
-  token.value = /(?:token=|^)(\w+)(?:\/\w+)?\W*$/.exec(text.trim())?.[1] ?? ''
+/** Replaces the token, until the server has judged the new one. */
+export function tryToken(given: string): void {
+  formerToken = token.peek()
+  token.value = given
+}
+
+/** Goes back to the former token if the new one is wrong, so that an outdated link does not lock the page. */
+export function settleToken(isValid: boolean): void {
+  const former = formerToken
+  formerToken = ''
+  if (!isValid && former !== '') token.value = former
 }
 
 function keep(key: string, value: Signal<string>): void {

@@ -212,7 +212,9 @@ export interface Timeline {
 /** The answer of `POST /why`. */
 export interface Why {
   readonly actor: Ref
-  readonly state: 'ended' | 'running' | 'unknown'
+  readonly parent?: Ref | undefined
+  /** An `unknown` actor has existed, but has no recorded end. Nothing at all is known of an `absent` one. */
+  readonly state: 'ended' | 'running' | 'unknown' | 'absent'
   /** From the end back to its first cause. */
   readonly chain: readonly TimelineRow[]
   readonly complete: boolean

@@ -23,6 +23,13 @@ export function refusalIn(answer: RetryAnswer): string | null {
   return typeof answer === 'string' ? answer : null
 }
 
+/** A refusal for a reader who has no flags to give. Each states its cause first, so it ends before the clause of its first flag. */
+export function withoutFlags(refusal: string): string {
+  const flagAt = refusal.search(/ --(from|ignore-clean-up|restart-children)\b/)
+  if (flagAt < 0) return refusal
+  return /^(.*)[.:] /s.exec(refusal.slice(0, flagAt + 1))?.[1] ?? refusal
+}
+
 export interface ChildRetry extends RunRetryOptions {
   /** How often the parent has undone the child's start. A child that has begun under another number is replaced. */
   readonly undone: number

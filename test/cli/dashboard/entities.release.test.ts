@@ -103,6 +103,10 @@ describe.skipIf(!hasChromium)('entities in the dashboard', { timeout: deadline(1
     await page.keyboard.press('Enter')
     await shows(lookUp, '{ cents: 7 }')
     await shows(lookUp, 'No timers or sends')
+    expect(await lookUp.textContent()).not.toContain('initial state')
+    await lookUp.getByRole('textbox').fill('00')
+    await page.keyboard.press('Enter')
+    await shows(lookUp, 'No state is stored under this key')
   })
 
   test('lists keys by prefix and fields, a page at a time, and leads to their states', async () => {

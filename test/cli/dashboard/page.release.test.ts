@@ -1,6 +1,7 @@
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { serveDashboard } from '../../../cli/dashboard/server.ts'
+import { observeMesh } from '../../../index.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
 import { hasChromium, launchBrowser } from '../../support/browser.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -11,6 +12,7 @@ import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { startGreenroom } from '../support/greenroom.ts'
 import { addressIn } from './support/client.ts'
+import { followRestart } from './support/follow-restart.ts'
 import { idOf, LargeMesh } from './support/large-mesh.ts'
 import { openPage } from './support/open-page.ts'
 import { region, search, shows } from './support/read-page.ts'
@@ -62,6 +64,16 @@ describe.skipIf(!hasChromium)('the dashboard in Chromium', () => {
       expect((await command.waitForExit()).code).toBe(130)
     },
   )
+
+  test("the history leads from an ended actor's address to its successor", LONG, async () => {
+    await using root = await startProgram(troupe, { args: ['kept', '2', 'rex', 'cart'], env: { TROUPE_HISTORY: 'on' } })
+    await root.waitForLine('is ready', 30_000)
+    await using observer = await observeMesh({ mesh: 'kept' })
+    await using dashboard = await serveDashboard(':0', { mesh: 'kept', act: false, intervalMs: 250 })
+    const page = await openPage(browser, dashboard.url)
+    await shows(region(page, 'Arbiter'), 'rex')
+    await followRestart(page, observer, 'cart', 'rex')
+  })
 
   test('a link by name keeps the plots of an actor that has ended', async () => {
     const { members, connect } = new LargeMesh(1, 2)

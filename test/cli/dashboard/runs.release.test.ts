@@ -2,13 +2,17 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { serveDashboard } from '../../../cli/dashboard/server.ts'
 import { joinMesh } from '../../../index.ts'
-import { declare, hang, until } from '../../durable/workflow/support.ts'
+import { DAY, declare, hang, until } from '../../durable/workflow/support.ts'
 import { hasChromium, launchBrowser } from '../../support/browser.ts'
 import { deadline } from '../../support/headroom.ts'
+import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { tills } from '../../telemetry/fixtures/tills.ts'
+import { Client } from './support/client.ts'
 import { openPage } from './support/open-page.ts'
-import { shows } from './support/read-page.ts'
+import { region, shows } from './support/read-page.ts'
 
+const troupe = new URL('../fixtures/troupe.ts', import.meta.url)
 const MARKUP = '<i id="markup">Zoë</i>'
 const directory = useRuntimeDir()
 
@@ -99,5 +103,79 @@ test.skipIf(!hasChromium)(
     await shows(row('drive'), MARKUP)
     await page.setViewportSize({ width: 375, height: 700 })
     expect(await page.evaluate('document.documentElement.scrollWidth <= innerWidth')).toBe(true)
+  },
+)
+
+test.skipIf(!hasChromium)(
+  'finds runs by a search, offers only the acts that can work, and says when their worker is gone',
+  { timeout: deadline(120_000) },
+  async () => {
+    let isBroken = true
+    const charge = (): void => {
+      if (isBroken) throw new Error('no bank')
+    }
+    const order = declare('order', async (flow) => {
+      if (flow.key === 'asks') await flow.receive('approval')
+      try {
+        await flow.step('charge', charge, flow.key === 'backs-off' ? { attempts: 5, delayMs: DAY } : { attempts: 1 })
+      } catch (error) {
+        if (flow.key === 'refunded') await flow.step('refund', () => {})
+        throw error
+      }
+    })
+    await using browser = await launchBrowser()
+    await using root = await startProgram(troupe, { args: ['market', '1', 'rex'], env: { TROUPE_PROFILE: 'lan' } })
+    await root.waitForLine('is ready')
+    await using dashboard = await serveDashboard(':0', { mesh: 'market', act: true, intervalMs: 250 })
+    const page = await openPage(browser, dashboard.url)
+    const tree = region(page, 'Run')
+    const find = async (text: string, result: string): Promise<void> => {
+      await page.keyboard.press('/')
+      await page.getByRole('dialog').getByRole('combobox').fill(text)
+      await page.getByRole('option', { selected: true, name: `${result} Runs` }).waitFor()
+      await page.keyboard.press('Enter')
+    }
+    const acts = async (): Promise<string[]> => await tree.locator('.repairs > button').allTextContents()
+    {
+      await using _worker = await joinMesh({ mesh: 'market', profile: 'lan', modules: [order], logLevel: 'silent' })
+      for (const key of ['asks', 'backs-off', 'declined', 'refunded']) await order.get(key).start()
+      await page.getByRole('link', { name: 'Runs' }).waitFor()
+      await find('order', 'order')
+      await shows(region(page, 'Runs'), 'declined')
+
+      await find('asks', 'order asks')
+      await shows(tree, 'approval')
+      expect(await acts()).toEqual(['Cancel', 'Kill'])
+      await find('refu', 'order refunded')
+      await shows(tree, "No retry: it has run 'refund#1' after its failure")
+      expect(await acts()).toEqual([])
+      expect(await tree.textContent()).not.toContain('--')
+      const stale = await new Client(dashboard.url).send('POST /runs/steer', {
+        act: 'retry',
+        workflow: 'order',
+        key: 'asks',
+      })
+      expect(stale).toMatchObject({ status: 409, text: expect.not.stringContaining('--') })
+
+      isBroken = false
+      for (const key of ['backs-off', 'declined']) {
+        await find(key, `order ${key}`)
+        await shows(tree, key)
+        await tree.getByRole('button', { name: 'Retry' }).click()
+        await page.getByRole('dialog').getByRole('button', { name: 'Retry' }).click()
+        await until(order.get(key), 'done')
+      }
+    }
+    await shows(page, 'No actor serves the workflow order')
+    await page.keyboard.press('2')
+    await page.reload()
+    await page.getByRole('link', { name: 'Runs' }).click()
+    await shows(page.getByRole('alert'), '1 waiting, 2 done, 1 failed')
+
+    // A replica of another kind now does the counting.
+    await using _other = await joinMesh({ mesh: 'market', profile: 'lan', modules: [tills], logLevel: 'silent' })
+    await page.getByRole('link', { name: 'Entities' }).waitFor()
+    await page.reload()
+    await shows(page.getByRole('alert'), '1 waiting, 2 done, 1 failed')
   },
 )

@@ -58,10 +58,14 @@ test.each(['member', 'guest'])("a %s's dashboard shows and does only what its ri
   expect(await answersWith('see', 'call till#*')).toMatchObject({
     failures: withoutErrors,
     timers: withoutErrors,
-    state: { state: '{ cents: 0 }' },
+    state: { state: '{ cents: 0 }', isStored: true },
     keys: { items: [{ key: 'ada', state: '{ cents: 0 }' }], hasMore: false },
     drop: needs('end'),
     retry: needs('end'),
+  })
+  expect(await answersWith('see', 'call till#$read', 'logs')).toHaveProperty('state', {
+    state: '{ cents: 0 }',
+    omitted: 0,
   })
   const caller = await startVisitor(['call till#*'])
   const listing = caller.act(async () => await (await waitForActor('shop')).call('greenroom#entityFailing', 'till', 0))
@@ -102,6 +106,7 @@ test('parked work shows before 1,000 failures, and a read-only dashboard does no
   expect(await postTo(client, 'work')).toHaveProperty('items.0.key', 'ada')
   expect(await postTo(client, 'work', { page: 999 })).toMatchObject({ items: [{ key: 'a' }], isComplete: false })
   expect(await postTo(client, 'work', { key: 'ada' })).toMatchObject({ total: 1, isComplete: true })
+  for (const key of ['', 'ad', 'adam']) expect(await postTo(client, 'state', { key })).toHaveProperty('isStored', false)
   expect(await postTo(client, 'work', { kind: 'vault' })).toContain("no actor serves 'vault'")
   await eventually('it is counted', () => shop.act(async () => (await readVitals()).entities?.[0]?.parkedTimers === 1))
 })

@@ -1,6 +1,8 @@
+import { signal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { ActorRow } from '../../../kit/routes/messages.ts'
 import { count } from '../../../kit/page/format.ts'
+import { byName, type Host } from '../../../kit/page/hosts.ts'
 import { ICONS } from '../../../kit/page/parts/icon.tsx'
 import { arbiter, departedHosts, hosts, latest, links } from '../../../kit/page/state.ts'
 import { curveBetween, fit, type PlacedHost, placeOnRing } from '../views/map-layout.ts'
@@ -18,21 +20,34 @@ const MAX_ROWS = 5
 const ROW_HEIGHT = 46
 /** The font size of a root's name, and the width of its widest usual letters in that size. */
 const [NAME_SIZE, NAME_LETTER_WIDTH] = [62, 50]
+/** On a narrow screen, the drawing's width, and the height of each pair of roots. */
+const [NARROW_WIDTH, PAIR_HEIGHT] = [900, 330]
+
+const narrowScreen = matchMedia('(width < 700px)')
+const isNarrow = signal(narrowScreen.matches)
+narrowScreen.addEventListener('change', ({ matches }) => {
+  isNarrow.value = matches
+})
 
 /** Roots, the connections that they report, and the calls and changes that they have counted. */
 export function StageMap(): VNode {
   const all = [...hosts.value, ...departedHosts.value]
-  const isFullSize = all.length <= MAX_FULL_SIZE
+  const isFullSize = isNarrow.value || all.length <= MAX_FULL_SIZE
   const isDetailed = all.length <= MAX_DETAILED
   const scale = isFullSize ? 1 : Math.min(0.85, 4 / all.length ** 0.67)
   // The ring leaves room for the names, which shrink with the roots.
-  const placed = placeOnRing(all, Math.min(640, 940 - 520 * scale), 395 - 160 * scale)
+  const placed = isNarrow.value
+    ? placeInPairs(all)
+    : placeOnRing(all, Math.min(640, 940 - 520 * scale), 395 - 160 * scale)
+  const [width, height] = isNarrow.value
+    ? [NARROW_WIDTH, PAIR_HEIGHT * (Math.ceil(all.length / 2) + 0.3)]
+    : [WIDTH, HEIGHT]
   const { connections = [], hops: reported = [] } = latest.value.gossip ?? {}
   const hops = useHops(reported, isDetailed)
   const calls = isDetailed ? linksBetween(placed, links.value).filter((link) => link.calls >= 1) : []
   const curve = curvesOf(placed)
   return (
-    <svg viewBox={`${-WIDTH / 2} ${-HEIGHT / 2} ${WIDTH} ${HEIGHT}`}>
+    <svg viewBox={`${-width / 2} ${-height / 2} ${width} ${height}`}>
       <g stroke-width={Math.max(1.5, 9 * scale ** 2)}>
         {connections
           .flatMap(([from, to]) => curve(from, to) ?? [])
@@ -57,6 +72,17 @@ export function StageMap(): VNode {
       ))}
     </svg>
   )
+}
+
+/** Places roots in two columns, because a ring on a phone leaves no room for their names. */
+function placeInPairs(all: readonly Host[]): PlacedHost[] {
+  const middle = (Math.ceil(all.length / 2) - 1) / 2
+  return all
+    .toSorted((a, b) => byName(a.root, b.root))
+    .map((host, i) => {
+      const side = i % 2 === 1 ? 1 : i === all.length - 1 ? 0 : -1
+      return { ...host, angle: 0, x: (side * NARROW_WIDTH) / 4, y: (Math.floor(i / 2) - middle) * PAIR_HEIGHT }
+    })
 }
 
 interface Curve {
@@ -86,16 +112,17 @@ function Root({ host, scale }: { host: PlacedHost; scale: number }): VNode {
   const label = isBeside
     ? { x: Math.sign(x) * 100, y: 64 * Math.sin(angle) ** 3, 'text-anchor': x < 0 ? 'end' : 'start' }
     : { y: y < -1 ? -126 : 126, 'text-anchor': 'middle' }
+  const listsActors = scale === 1 && !isNarrow.value
   const name = fit(root.name, 14)
-  const room = isBeside ? (WIDTH / 2 - Math.abs(x)) / scale - 135 : Infinity
+  const room = isBeside ? (WIDTH / 2 - Math.abs(x)) / scale - 135 : isNarrow.value ? NARROW_WIDTH / 2 : Infinity
   const nameSize = NAME_SIZE * Math.min(1, room / (NAME_LETTER_WIDTH * name.length))
   return (
     <g class={`node ${tone}`} transform={`translate(${x} ${y}) scale(${scale})`}>
-      {scale === 1 && <Actors actors={tree.slice(1).map(({ actor }) => actor)} side={x < -1 ? -1 : 1} />}
+      {listsActors && <Actors actors={tree.slice(1).map(({ actor }) => actor)} side={x < -1 ? -1 : 1} />}
       {hasCrown && <circle class="pulse" r={68} />}
       <circle class="halo" r={84} />
       <circle class="disc" r={68} />
-      {scale === 1 || isGone || hasCrown ? (
+      {listsActors || isGone || hasCrown ? (
         <path
           class="icon"
           d={ICONS[isGone ? 'close' : hasCrown ? 'crown' : 'host']}

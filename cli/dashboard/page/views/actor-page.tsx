@@ -1,13 +1,14 @@
 import type { VNode } from 'preact'
-import type { ActorDetail, ActorRow, Reading } from '../../../kit/routes/messages.ts'
+import type { ActorDetail, ActorRow, Reading, Why } from '../../../kit/routes/messages.ts'
 import { FEATURE_PAGES } from '../features.ts'
 import { bytes, clock, count, duration, percent, rate } from '../../../kit/page/format.ts'
 import { memoryOf } from '../../../kit/page/hosts.ts'
 import { StopButton } from '../../../kit/page/parts/acts.tsx'
-import { ActorLink, ArbiterBadge, Badge, Card, Figure } from '../../../kit/page/parts/basics.tsx'
-import { Explanation } from '../../../kit/page/parts/explanation.tsx'
+import { ActorLink, ArbiterBadge, Badge, Card, Empty, Figure } from '../../../kit/page/parts/basics.tsx'
+import { Causes } from '../../../kit/page/parts/explanation.tsx'
 import { Plot, type PlotKind } from '../../../kit/page/parts/plot.tsx'
 import { type Column, numeric, Table } from '../../../kit/page/parts/table.tsx'
+import { useQuery } from '../../../kit/page/request.ts'
 import { href } from '../../../kit/page/route.ts'
 import { actors, departed, detail, hello, log, now, openedId, readings } from '../../../kit/page/state.ts'
 import { ActorList, Labels } from './actor-list.tsx'
@@ -127,7 +128,7 @@ function Running({ actor }: { actor: ActorRow }): VNode {
   const empty = (text: string): string => (known ? text : 'Waiting for the actor’s answer…')
   return (
     <>
-      <Path actor={actor} />
+      <Path parent={actor.parent} />
       <div class="toolbar">
         <div class="title">
           <h1>{name}</h1>
@@ -234,24 +235,35 @@ function Running({ actor }: { actor: ActorRow }): VNode {
   )
 }
 
+/** The page knows only the actors that have ended while it was open. The server knows earlier ones. */
 function Ended({ id }: { id: string }): VNode {
+  const why = useQuery<Why>('/why', { actor: id })
   const last = departed.value.find((one) => one.id === id)
-  const successor =
-    last &&
-    [...actors.value.values()].findLast(
-      ({ name, parent, startedAt }) => name === last.name && parent === last.parent && startedAt > last.startedAt,
+  if (last === undefined && why.value?.state === 'absent')
+    return (
+      <Empty icon="search" title="No such actor">
+        <p>The mesh has no actor “{id}”, and no record of one that has ended.</p>
+        <a class="button" href={href('actors')}>
+          List the actors
+        </a>
+      </Empty>
     )
+  const name = last?.name ?? why.value?.actor.name
+  const parent = last?.parent ?? why.value?.parent?.id
+  const namesakes = [...actors.value.values()].filter((one) => one.name === name)
+  // The parent may have restarted too.
+  const successor = namesakes.findLast((one) => one.parent === parent) ?? namesakes.at(-1)
   return (
     <>
-      <Path actor={last} />
+      <Path parent={parent} />
       <div class="toolbar">
         <div class="title">
-          <h1>{last?.name ?? id}</h1>
+          <h1>{name ?? id}</h1>
           <Badge tone="bad">not in the mesh</Badge>
         </div>
         {successor && (
           <a class="button" href={href('actor', { id: successor.id })}>
-            Open the newest of this name
+            Open the running {successor.name}
           </a>
         )}
         <a class="button" href={href('history', { actor: id, span: 'all' })}>
@@ -259,7 +271,7 @@ function Ended({ id }: { id: string }): VNode {
         </a>
       </div>
       <Card title="Why it ended">
-        <Explanation actor={id} />
+        <Causes {...why} />
       </Card>
       {readings.has(id) && <Plots samples={readings.get(id)} />}
       {log.value.actor === id && log.value.lines.length > 0 && <ActorLog id={id} level={undefined} />}
@@ -278,10 +290,10 @@ function Plots({ samples = [] }: { samples: readonly Reading[] | undefined }): V
 }
 
 /** Links to an actor's ancestors. */
-function Path({ actor }: { actor: ActorRow | undefined }): VNode {
+function Path({ parent }: { parent: string | null | undefined }): VNode {
   const above = new Set<ActorRow>()
-  const parentOf = (child: ActorRow | undefined): ActorRow | undefined => actors.value.get(child?.parent ?? '')
-  for (let one = parentOf(actor); one !== undefined && !above.has(one); one = parentOf(one)) above.add(one)
+  const find = (id: typeof parent): ActorRow | undefined => actors.value.get(id ?? '')
+  for (let one = find(parent); one !== undefined && !above.has(one); one = find(one.parent)) above.add(one)
   return (
     <nav class="path" aria-label="Ancestors">
       <a href={href('actors')}>Actors</a>

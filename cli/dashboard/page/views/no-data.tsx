@@ -1,13 +1,21 @@
 import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
 import { Empty } from '../../../kit/page/parts/basics.tsx'
 import { href } from '../../../kit/page/route.ts'
 import { connection, hello, refusal, status } from '../../../kit/page/state.ts'
-import { takeToken, token } from '../../../kit/page/stored.ts'
+import { token } from '../../../kit/page/stored.ts'
 
 export function Locked(): VNode {
+  const [problem, setProblem] = useState<string>()
   const unlock = (event: SubmitEvent): void => {
     event.preventDefault()
-    takeToken(new FormData(event.target as HTMLFormElement).get('token') as string)
+    const form = event.target as HTMLFormElement
+    const text = (new FormData(form).get('token') as string).trim()
+    const [, given, view = ''] = /(?:#token=|^(?=\w+$))(\w+)(#?\/[^\s"'>]*)?/.exec(text) ?? []
+    form.reset()
+    if (given === undefined) return setProblem('That has no token. The printed address contains #token=.')
+    setProblem(given === token.value ? 'That token is not the one of this dashboard.' : undefined)
+    location.replace(`#token=${given}${view}`)
   }
   return (
     <Empty icon="lock" title={token.value === '' ? 'This dashboard needs its token' : 'The token is not valid'}>
@@ -23,6 +31,11 @@ export function Locked(): VNode {
         />
         <button>Unlock</button>
       </form>
+      {problem && (
+        <p class="bad toned" role="alert">
+          {problem}
+        </p>
+      )}
     </Empty>
   )
 }

@@ -102,7 +102,7 @@ function Tiles(): VNode {
       <Tile
         label="Memory"
         to={href('actors', { sort: 'Memory' })}
-        value={bytes(known(rss))}
+        value={bytes(rss)}
         note={partial ?? `and ${percent(cpu)} of a CPU`}
       >
         <Sparkline values={trend.value.map((one) => one.rss)} tone="dim" />
@@ -151,8 +151,8 @@ function HostCard({ host: { root, tree, totals: sums } }: { host: Host }): VNode
       </header>
       <dl class="figures">
         <Figure label="calls/s">{rate(known(sums.served))}</Figure>
-        <Figure label="CPU">{percent(known(sums.cpu))}</Figure>
-        <Figure label="memory">{bytes(known(sums.rss))}</Figure>
+        <Figure label="CPU">{percent(sums.cpu)}</Figure>
+        <Figure label="memory">{bytes(sums.rss)}</Figure>
       </dl>
       <ul class="rows">
         {below.length === 0 && <li class="muted">No child actors</li>}
@@ -175,11 +175,13 @@ function HostCard({ host: { root, tree, totals: sums } }: { host: Host }): VNode
             <a class="more" href={href('actors', { host: root.id })}>
               {count(hidden.length)} more{unhealthy > 0 && `, ${count(unhealthy)} unhealthy`}
             </a>
-            {sums.measured < tree.length && (
-              <small>
-                {count(sums.measured)} of {count(tree.length)} measured
-              </small>
-            )}
+          </li>
+        )}
+        {sums.measured < tree.length && (
+          <li>
+            <small>
+              {count(sums.measured)} of {count(tree.length)} measured
+            </small>
           </li>
         )}
       </ul>

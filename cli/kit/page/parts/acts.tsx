@@ -55,8 +55,10 @@ export function StopButton({ actor, how, label: text }: StopButtonProps): VNode 
     <>
       <button
         class={how === 'kill' ? 'bad toned' : ''}
-        disabled={isBusy || !isLive.value}
-        onClick={() => setTarget(actor)}
+        disabled={!isLive.value}
+        // A disabled button would lose the focus.
+        aria-disabled={isBusy}
+        onClick={() => isBusy || setTarget(actor)}
       >
         {text ?? label}
         {isBusy && '…'}

@@ -16,13 +16,19 @@ export function Dialog({ title, onClose, children }: DialogProps): VNode {
     dialog.showModal()
     return () => dialog.close()
   }, [])
+  // The rest of the double click that has opened the dialog must not close it, or press one of its buttons.
+  const hasOwnClick = useRef(false)
+  const onMouse = (event: MouseEvent): void => {
+    hasOwnClick.current ||= event.detail === 1
+    const isStray = event.detail > 1 && !hasOwnClick.current
+    if (!isStray && event.target !== ref.current) return
+    // The default would move the focus.
+    event.preventDefault()
+    event.stopPropagation()
+    if (!isStray && event.type === 'mousedown') onClose()
+  }
   return (
-    <dialog
-      ref={ref}
-      aria-label={title}
-      onCancel={onClose}
-      onMouseDown={({ target }) => target === ref.current && onClose()}
-    >
+    <dialog ref={ref} aria-label={title} onCancel={onClose} onMouseDownCapture={onMouse} onClickCapture={onMouse}>
       <header>
         <h2 class="clip">{title}</h2>
         <button class="plain" aria-label="Close" onClick={onClose}>

@@ -1,18 +1,22 @@
 import type { VNode } from 'preact'
 import type { Why } from '../../routes/messages.ts'
-import { useQuery } from '../request.ts'
+import { type Answer, useQuery } from '../request.ts'
 import { actors } from '../state.ts'
 import { EventList, Gaps } from './event-list.tsx'
 
-/** Why an actor ended: the first cause, then what followed from it. */
 export function Explanation({ actor }: { actor: string }): VNode {
-  const { value, error } = useQuery<Why>('/why', { actor })
+  return <Causes {...useQuery<Why>('/why', { actor })} />
+}
+
+/** Why an actor ended: the first cause, then what followed from it. */
+export function Causes({ value, error }: Answer<Why>): VNode {
   if (value === undefined) return <p class="nothing">{error ?? 'Reading the history…'}</p>
   const { state, chain, complete, gaps } = value
   const { name, id } = value.actor
   const [cause, ...effects] = chain.toReversed()
   return (
     <div class="body">
+      {state === 'absent' && <p>The mesh has no actor “{name}”, and no record of one that has ended.</p>}
       {state === 'running' && <p>{name} is still running.</p>}
       {state === 'unknown' && (
         <p>No end of {name} is recorded: it was killed, its machine went down, or it is out of reach.</p>

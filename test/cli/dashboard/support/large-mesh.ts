@@ -10,6 +10,8 @@ export class LargeMesh {
   readonly polled: string[] = []
   /** Polls of these ids throw. */
   readonly failures = new Map<string, Error>()
+  /** The ids of the actors that run as threads. */
+  readonly threads = new Set<string>()
   /** Sent before the log lines. */
   readonly gaps: object[] = []
   /** By root. */
@@ -63,7 +65,7 @@ export class LargeMesh {
         ping: async () => 1,
         describe: async () => [],
       }),
-      events: () => thenWait([]),
+      events: ({ follow = true }) => (follow ? thenWait([]) : []),
       logs: () =>
         thenWait([
           ...this.gaps,
@@ -109,6 +111,7 @@ export class LargeMesh {
       platform: 'linux',
       arch: 'x64',
       pid: index,
+      startMethod: this.threads.has(member.id) ? 'thread' : 'process',
       logLevel: 'info',
       versions: { greenroom: '1.2.3', node: process.versions.node, program: null },
       cpu: { share: 0.02 },
