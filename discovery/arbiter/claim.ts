@@ -89,15 +89,15 @@ export function newClaimId(): number {
  * until the lease ends, the claim's `signal` aborts. Only after that can another actor get the name. The election of a
  * new arbiter does not by itself end a claim.
  *
- * While the mesh has no arbiter, or this actor cannot reach it, `claim` waits. It logs a warning each minute, which
- * names the missing electors or the missing route. See docs/guides/claims.md#when-claims-wait.
- *
  * The times depend on the profile. Where profiles differ, the lease is the shortest of this actor's and the electors'.
  *
  * - The lease lasts 4.5 s in `loopback`, 9 s in `lan` and 30 s in `wan`.
- * - A new arbiter first lets the old leases end. So it grants no free name for 6 s in `loopback`, 12 s in `lan` and 40
- *   s in `wan`.
- * - The first warning comes within 4.5 s in `loopback`, 9 s in `lan` and 15 s in `wan`.
+ * - A new arbiter first lets the old leases end. So it grants no free name for 6 s in `loopback`, 12 s in `lan` and
+ *   40 s in `wan`.
+ *
+ * While the mesh has no arbiter, or this actor cannot reach it, `claim` waits. It logs a warning, which names the
+ * missing electors or the missing route, and repeats that each minute. The first one comes within 4.5 s in `loopback`,
+ * 9 s in `lan` and 15 s in `wan`. See docs/guides/claims.md#when-claims-wait.
  *
  * @param name 1 to 256 bytes; unrelated to actor names
  * @throws NameTaken with `wait: false`, when another claim holds the name
