@@ -321,7 +321,7 @@ export class Drain {
     return !(await Promise.all(asked)).includes(false)
   }
 
-  /** Has a child take steps 1 to 3, or the rest. A child that has ended, or cannot drain, has nothing to finish. */
+  /** Has a child take steps 1 to 3, or the rest. A child that has ended has nothing to finish. */
   async #askChild(child: ActorProcess, isLast: boolean, deadline: number): Promise<boolean> {
     const ms = this.#msOf(child)
     if (ms === 0) return true
