@@ -16,6 +16,8 @@ interface CommandOptions {
   readonly live?: boolean
   /** Further variables. */
   readonly env?: NodeJS.ProcessEnv
+  /** The working directory. Default: the project's folder. */
+  readonly cwd?: string
 }
 
 /** How long a command's last output is waited for after its end, in milliseconds. */
@@ -25,7 +27,7 @@ const windows = process.platform === 'win32'
 const running = new Set<number>()
 
 /**
- * Runs a command in the project's folder, with the project's tools and Node before the machine's.
+ * Runs a command with the project's tools and Node before the machine's.
  *
  * The command gets a process group of its own, so that at its limit everything that it started ends with it.
  *
@@ -35,13 +37,13 @@ export async function runCommand(
   command: string,
   args: readonly string[],
   limit: number,
-  { live = false, env = {} }: CommandOptions = {},
+  { live = false, env = {}, cwd = root }: CommandOptions = {},
 ): Promise<CommandResult> {
   const path = [join(root, 'node_modules', '.bin'), process.env['PATH'] ?? ''].join(delimiter)
   // On Windows the tools are batch files, which only a shell runs.
   const child = spawn(windows ? [command, ...args.map((arg) => `"${arg}"`)].join(' ') : command, windows ? [] : args, {
     shell: windows,
-    cwd: root,
+    cwd,
     env: { ...process.env, ...env, PATH: path },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: !windows,
