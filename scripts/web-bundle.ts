@@ -68,13 +68,29 @@ const forBrowsers: Plugin = {
   },
 }
 
+/**
+ * Node prints the source line of an uncaught error, unless that line has this mark. So the bundle becomes one marked
+ * line. Short lines would cost each page about 1 kB with gzip.
+ */
+const hideSourceLine: Plugin = {
+  name: 'hide-source-line',
+  generateBundle(_options, files) {
+    for (const chunk of Object.values(files).filter((file) => file.type === 'chunk')) {
+      // Minified code has line breaks only in template literals. An escape means the same there, except in raw text.
+      if (/String\.raw`[^`]*\n/.test(chunk.code))
+        this.error('greenroom/web must fit on one line: avoid line breaks in String.raw')
+      chunk.code = `${chunk.code.trimEnd().replaceAll('\n', '\\n')}//node-do-not-add-exception-line`
+    }
+  },
+}
+
 /** Writes `index.js` and the licences of the packages in it to a folder. */
 export async function writeWebBundle(to: string): Promise<void> {
   const bundle = await rolldown({
     input: join(root, 'web', 'index.ts'),
     platform: 'browser',
     optimization: { inlineConst: { mode: 'all', pass: 3 } },
-    plugins: [forBrowsers, forSafari, packageList()],
+    plugins: [forBrowsers, forSafari, hideSourceLine, packageList()],
     // A page calls only a few of the built-ins that its modules define.
     treeshake: { manualPureFunctions: ['defineBuiltin', 'unchecked', 'returns', 'orElse'] },
     transform: {

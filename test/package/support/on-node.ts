@@ -53,6 +53,20 @@ if (import.meta.main) console.log(import.meta.resolve('greenroom'))
       expect(await execute(node, ['mesh.mjs'], project(), sceneLimit)).toBe('Hi my name is frank 1000\n')
     })
 
+    test.each([
+      ['greenroom/web', "named('count')", 'INVALID_ARGUMENT'],
+      ['greenroom/web', 'registerError(1)', 'INVALID_ARGUMENT'],
+      ['greenroom/web', "joinMesh('nonsense')", 'BAD_INVITATION'],
+      ['greenroom', 'registerError(1)', 'INVALID_ARGUMENT'],
+    ])('prints an uncaught error of %s from %s without a page of code', async (entry, call, code) => {
+      const program = `import * as library from '${entry}'; library.${call}`
+      const stderr = await execute(node, ['--input-type=module', '-e', program], project(), sceneLimit).catch(
+        (error: { cause: { stderr: string } }) => error.cause.stderr,
+      )
+      expect(stderr.length).toBeLessThan(2_000)
+      expect(stderr).toContain(code)
+    })
+
     test('shares one copy of the library with its sub-paths, to import and require', async () => {
       await writeFile(join(project(), 'paths.mjs'), subPaths)
       expect(await execute(node, ['paths.mjs'], project(), sceneLimit)).toBe(
