@@ -25,8 +25,10 @@ import { temporaryFolder, unpackShop } from './unpack-shop.ts'
 /** The first and the longest pause before the demo tries a host again. @limit Internal, with MAX_HOST_RETRY_MS */
 const HOST_RETRY_MS = 1_000
 const MAX_HOST_RETRY_MS = 15_000
-/** Milliseconds that a branch has to stop. After Ctrl-C, the command waits about as long for a lost host. */
+/** Milliseconds that a branch has to stop. */
 const GRACE_MS = 3_000
+/** Milliseconds that the command has to stop, so that it can clean up after a slow branch. It waits as long for a lost host. */
+const STOP_MS = 5_000
 /** Characters of a host's name in that of its branch, which must fit the limit of actors' names. */
 const MAX_NAME_LENGTH = 64
 
@@ -64,18 +66,21 @@ export async function playOnHosts(
 /** Keeps a task for each machine while it is in the mesh. */
 async function followHosts(demo: Demo): Promise<void> {
   const departures = new Map<string, AbortController>()
-  await openNursery(async (nursery) => {
-    for await (const { type, actor } of watchActors({ where: isMachine })) {
-      if (type === 'up') {
-        const departure = new AbortController()
-        departures.set(actor.id, departure)
-        nursery.start(() => new Branch(demo, actor).keepUntil(departure.signal))
-      } else if (type === 'down') {
-        departures.get(actor.id)?.abort()
-        departures.delete(actor.id)
+  await openNursery(
+    async (nursery) => {
+      for await (const { type, actor } of watchActors({ where: isMachine })) {
+        if (type === 'up') {
+          const departure = new AbortController()
+          departures.set(actor.id, departure)
+          nursery.start(() => new Branch(demo, actor).keepUntil(departure.signal))
+        } else if (type === 'down') {
+          departures.get(actor.id)?.abort()
+          departures.delete(actor.id)
+        }
       }
-    }
-  })
+    },
+    { graceMs: STOP_MS },
+  )
 }
 
 /** Keeps the shop running on one host, and prints how that goes. */
