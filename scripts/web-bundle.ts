@@ -22,6 +22,7 @@ const REPLACED = new Map([
   [join(root, 'node/async/transient-map.ts'), shim('absent')],
   [join(root, 'node/errors/error-source.ts'), shim('absent')],
   [join(root, 'node/history/history-writer.ts'), shim('absent')],
+  [join(root, 'node/network/libp2p-internals/fast-path/on-bytes.ts'), shim('on-bytes')],
   [join(root, 'node/network/libp2p-internals/warn-missing.ts'), shim('absent')],
   [join(root, 'node/scopes/advise-detach.ts'), shim('absent')],
   [join(root, 'node/scopes/holds.ts'), shim('holds')],

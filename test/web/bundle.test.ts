@@ -17,8 +17,8 @@ import type * as Carts from './fixtures/carts.ts'
 import type * as Shop from './fixtures/shop.ts'
 import { buildBundle } from './support/site.ts'
 
-test('greenroom/web has about 125 KiB with gzip', async () => {
-  expect(gzipSync(await buildBundle()).length).toBeLessThanOrEqual(128_010)
+test('greenroom/web has less than 125 KiB with gzip', async () => {
+  expect(gzipSync(await buildBundle()).length).toBeLessThan(125 * 1024)
 })
 
 test('named() carries the type of a function, and demands the kind of a stream', () => {
