@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, globSync, mkdtempDisposableSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, sep } from 'node:path'
+import { deadline } from '../test/support/headroom.ts'
 import { LAST_RELEASE } from '../test/support/last-release.ts'
 import { root, runCommand } from './run-command.ts'
 import { listFiles } from './tests/checkout.ts'
@@ -93,8 +94,9 @@ function writeRunnerConfig(folder: string, leftOut: readonly string[]): void {
     maxWorkers: 2,
     globalSetup: 'test/support/global-setup.ts',
     setupFiles: 'test/support/file-setup.ts',
-    testTimeout: 120_000,
-    hookTimeout: 120_000,
+    testTimeout: deadline(60_000),
+    hookTimeout: deadline(60_000),
+    expect: { poll: { timeout: deadline(1_000) } },
     experimental: { viteModuleRunner: false },
   }
   writeFileSync(join(folder, 'vitest.config.ts'), `export default ${JSON.stringify({ test })}\n`)
