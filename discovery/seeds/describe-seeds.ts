@@ -56,11 +56,13 @@ export function seedsNow(
  * both IP families lists every machine twice, and roots may listen in only one of them.
  */
 function withoutDoubles(place: string, found: Found): Found {
+  // This runs at each change of a root, and `isLocal` asks the system.
+  if (found.length < 2) return found
   const familyOf = ({ address }: Found[number]): string => address.split('/')[1]!
   const local = found.filter(({ address }) => isLocal(address))
   const used = new Set(local.filter(({ peerId }) => peerId !== undefined).map(familyOf))
   const unused = local.map(familyOf).filter((family) => used.size > 0 && !used.has(family))
-  return found.filter((one) => !unused.includes(familyOf(one)) && (one.address !== place || found.length === 1))
+  return found.filter((one) => !unused.includes(familyOf(one)) && one.address !== place)
 }
 
 /** Keeps only answers of roots that have an address themselves. A load balancer must not stand in for a machine. */
