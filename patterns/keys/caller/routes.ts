@@ -123,7 +123,7 @@ export class Routes {
     const members = this.#runtime.discovery.directory.members(groupOf(this.#kind))
     const free = members.filter(({ peerId }) => !this.#asking.has(peerId))
     const preferred = this.#informant?.id ?? (this.#turn === 0 ? this.#runtime.self.id : undefined)
-    return free.find(({ peerId }) => peerId === preferred) ?? free[this.#turn++ % free.length]
+    return free.find(({ peerId }) => peerId === preferred) ?? free[this.#turn % free.length]
   }
 
   async #ask(owner: ActorRecord): Promise<boolean> {
