@@ -13,6 +13,8 @@ export interface Adverts {
   readonly relay?: 'resident' | 'on' | 'off' | undefined
   /** The id of the secret in its `GREENROOM_SECRET_FILE`. A record that has no room leaves it out. */
   readonly mount?: string | undefined
+  /** The hashes of the sharded kinds of which an owner has gone. A record that has no room leaves it out. */
+  readonly formerOwners?: readonly number[] | undefined
 }
 
 export const NO_ADVERTS: Adverts = { publishes: new Uint8Array() }
@@ -24,11 +26,13 @@ export function advertEntries({
   revocations,
   relay,
   mount,
+  formerOwners,
 }: Adverts): [key: string, value: unknown][] {
   const entries: [string, unknown][] = [['publishes', publishes === true ? true : Buffer.from(publishes)]]
   if (awaits !== undefined) entries.push(['awaits', awaits === true ? true : Buffer.from(awaits)])
   if (revocations !== undefined) entries.push(['revocations', Buffer.from(revocations)])
   if (relay !== undefined) entries.push(['relay', relay])
   if (mount !== undefined) entries.push(['mount', mount])
+  if (formerOwners !== undefined) entries.push(['formerOwners', formerOwners])
   return entries
 }

@@ -216,6 +216,7 @@ const metaShape = v.pipe(
     ),
     relay: v.lenient(v.oneOf('resident', 'on', 'off')),
     mount: v.lenient(v.utf8(1, recordLimits.nameBytes)),
+    formerOwners: v.lenient(v.list(v.integer())),
   }),
 )
 
@@ -256,6 +257,7 @@ function readFields(fields: unknown): ActorRecord {
     revocations,
     relay,
     mount,
+    formerOwners,
     modules: moreModules,
     kinds,
     ...said
@@ -278,6 +280,7 @@ function readFields(fields: unknown): ActorRecord {
         ...(revocations && { revocations }),
         ...(relay && { relay }),
         ...(mount && { mount }),
+        ...(formerOwners && { formerOwners }),
       },
     }),
   }

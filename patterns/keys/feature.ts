@@ -8,7 +8,8 @@ import type { Feature } from '../../nursery/runtime/feature.ts'
 import { LazyState, RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import { serve } from '../../rpc/functions/define-builtin.ts'
 import type { KeyClient } from './caller/client.ts'
-import { KEYS_PROBE, KEYS_REPORT, KEYS_ROUTES } from './kind/builtins.ts'
+import { KEYS_FORMER_OWNERS, KEYS_PROBE, KEYS_REPORT, KEYS_ROUTES } from './kind/builtins.ts'
+import { FormerOwners, formerOwners } from './kind/former-owners.ts'
 import { type Kind, kindsByModule, kindsByName, SHARDS, splitPath } from './kind/kind.ts'
 import type { ServedKind } from './owner/served-kind.ts'
 
@@ -33,8 +34,19 @@ export const shardedKeys: Feature = {
     serve(KEYS_PROBE, (runtime: ActorRuntime, _peer, probe) =>
       keyClients.of(runtime)?.probes.receive(probe, (path) => waitsOf(runtime, path)),
     ),
+    serve(KEYS_FORMER_OWNERS, (runtime: ActorRuntime) => formerOwners.of(runtime)!.hashes),
   ],
-  start: () => ({ afterSync: serveKinds, afterJoin: meetOwners }),
+  start() {
+    let known: FormerOwners
+    return {
+      onDiscovery(discovery) {
+        known = new FormerOwners(discovery)
+      },
+      attach: (runtime) => formerOwners.set(runtime, known),
+      afterSync: serveKinds,
+      afterJoin: meetOwners,
+    }
+  },
   afterSetup: joinKinds,
 }
 
@@ -59,6 +71,7 @@ async function serveKinds(runtime: ActorRuntime): Promise<void> {
       `modules has ${kinds.length} sharded kinds: give an actor at most ${MAX_SHARDED_KINDS}`,
     )
   const { ServedKind } = await import('./owner/served-kind.ts')
+  await runtime.scope.run(async () => await formerOwners.of(runtime)!.askRoot())
   runtime.scope.run(() => {
     // This refuses a guest.
     memberDiscovery()

@@ -54,3 +54,12 @@ export const KEYS_PROBE = defineBuiltin({
   needs: 'membership',
   args: [['probe', unchecked<CycleProbe>()]],
 })
+
+/** A child that owns keys asks its root when it starts. Returns the hashes of the advert `formerOwners`. */
+export const KEYS_FORMER_OWNERS = defineBuiltin({
+  name: 'keysFormerOwners',
+  needs: 'own tree',
+  args: [],
+  result: returns<readonly number[]>(),
+  whileStopping: 'own tree',
+})

@@ -23,7 +23,8 @@ export interface KeyContext {
   readonly token: FencingToken
   /**
    * When keys of this shard may last have lost state, in milliseconds since the epoch. Without `handed`, the key is then
-   * new or lost. With it, the state may be out of date. Undefined if no running owner knows of a loss.
+   * new or lost. With it, the state may be out of date. It is also set after the last owner has crashed or stopped,
+   * unless every process of the mesh has gone since.
    */
   readonly lostAt: number | undefined
 }

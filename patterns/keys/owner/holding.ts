@@ -16,6 +16,8 @@ export interface Holder {
   readonly kind: Kind
   readonly counts: { moves: number; losses: number }
   readonly patience: Patience
+  /** Whether an owner that it cannot ask may have served shards. */
+  readonly mayLackHistory: boolean
   /** Gives up a claim with the next review. */
   release(claimId: number): void
   reviewSoon(): void
@@ -128,10 +130,10 @@ export class Holding {
   }
 
   #inherit(): Omit<Parcel, 'token'> {
-    const { kind, counts } = this.#holder
+    const { kind, counts, mayLackHistory } = this.#holder
     const last = lastOffer(this.offers.values())
     const hasSilentPredecessor = this.#predecessor !== null && !this.offers.has(this.#predecessor)
-    if (last === undefined && !hasSilentPredecessor) return { lostAt: null, keys: [] }
+    if (last === undefined && !hasSilentPredecessor && !mayLackHistory) return { lostAt: null, keys: [] }
     const handed = last?.parcel?.keys ?? []
     const keys = handed.filter(({ version }) => version <= kind.migrations.length)
     if (keys.length < handed.length)

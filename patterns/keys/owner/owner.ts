@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { claimRefusal } from '../../../discovery/arbiter/claim.ts'
 import { fencingToken } from '../../../discovery/arbiter/fencing-token.ts'
 import { watchSilence } from '../../../discovery/arbiter/watch-silence.ts'
+import type { ActorRecord } from '../../../discovery/records/record.ts'
 import type { Observation } from '../../../discovery/shell/discovery.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { warnRarely } from '../../../node/actor/warn-rarely.ts'
@@ -12,6 +13,7 @@ import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { stopTimer } from '../../../node/scopes/clock.ts'
 import { type MeshTimer, startMeshTimer } from '../../../node/scopes/mesh-clock.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { formerOwners } from '../kind/former-owners.ts'
 import { groupOf, type Kind, refusalOfArbiter, SHARDS } from '../kind/kind.ts'
 import { type Offer, type Phase, REPORT, type Report, type ReportAnswer, WANTED } from '../kind/messages.ts'
 import { bytesOf } from './closed-keys.ts'
@@ -78,6 +80,16 @@ export class Owner implements Holder, Reporter {
   get hasMetPeers(): boolean {
     const isListening = this.runtime.discovery.now() < this.#listensUntil
     return !isListening || this.#peers.values().every(({ report }) => report !== undefined)
+  }
+
+  get mayLackHistory(): boolean {
+    const { runtime, kind } = this
+    const isUnheard = ({ peerId }: ActorRecord): boolean =>
+      this.#peers.has(peerId) && this.#peers.get(peerId)!.report === undefined
+    return (
+      formerOwners.of(runtime)!.has(kind.name) ||
+      runtime.discovery.directory.members(groupOf(kind.name)).some(isUnheard)
+    )
   }
 
   /** Whether another owner may still take this one's shards. */

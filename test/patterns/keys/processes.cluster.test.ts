@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
-import { claim, getArbiter, openNursery, run, type RunOptions } from '../../../index.ts'
+import { claim, findActor, getArbiter, openNursery, run, type RunOptions } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -43,6 +43,64 @@ test.each([
     second.endInput()
     await second.waitForExit()
   }, MESH)
+})
+
+const LOST = KEYS.map(() => ({ count: 1, lostAt: expect.any(Number) }))
+
+async function kill(owner: Program): Promise<void> {
+  owner.kill('SIGKILL')
+  await owner.waitForExit()
+}
+
+test('the only owner, a supervised child, gets lostAt when it is restarted after a kill', async () => {
+  const play = () =>
+    openNursery(
+      async (nursery) => {
+        await nursery.startActor('owner', { modules: [tallies] })
+        const before = await addAll()
+        expect(before).toMatchObject(KEYS.map(() => ({ lostAt: undefined })))
+        process.kill(before[0]!.pid, 'SIGKILL')
+        const retried = KEYS.map((key) => tallies.get(key).with({ retry: 'idempotent' }).run(add))
+        expect(await Promise.all(retried)).toMatchObject(LOST)
+        nursery.cancel()
+      },
+      { strategy: 'one-for-one' },
+    )
+  await run(play, { logLevel: 'error' })
+})
+
+test.for(['owner', 'gateway'])(
+  'the only owner, a root, gets lostAt when it is restarted after a kill; the arbiter is the %s',
+  { timeout: deadline(60_000) },
+  async (arbiter) => {
+    await using early = arbiter === 'owner' ? await startOwner('owns', 'owner') : undefined
+    const play = async () => {
+      await getArbiter()
+      await using first = early ?? (await startOwner('owns', 'owner'))
+      expect(await addAll()).toMatchObject(KEYS.map(() => ({ lostAt: undefined })))
+      expect((await getArbiter()).portal.name).toBe(arbiter)
+      await kill(first)
+      await using second = await startOwner('owns', 'owner')
+      expect(await addAll()).toMatchObject(LOST)
+      second.endInput()
+      await second.waitForExit()
+    }
+    await run(play, { ...MESH, name: 'gateway', logLevel: 'error' })
+  },
+)
+
+test('a loss is told after every root that saw it has left', { timeout: deadline(60_000) }, async () => {
+  const witness = async () => {
+    await using owner = await startOwner('owns', 'owner')
+    await addAll()
+    await kill(owner)
+    await eventually('it is gone', async () => (await findActor('owner')) === undefined, 20_000)
+    return await startOwner('idles', 'later')
+  }
+  await using later = await run(witness, { ...MESH, logLevel: 'error' })
+  expect(await run(addAll, { ...MESH, modules: [tallies], logLevel: 'error' })).toMatchObject(LOST)
+  later.endInput()
+  await later.waitForExit()
 })
 
 test(
