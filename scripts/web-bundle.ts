@@ -19,6 +19,7 @@ const REPLACED = new Map([
   ['node:util', shim('util')],
   [join(root, 'node/actor/contain-failure.ts'), shim('contain-failure')],
   [join(root, 'node/actor/log.ts'), shim('absent')],
+  [join(root, 'node/actor/warn-rarely.ts'), shim('warn-rarely')],
   [join(root, 'node/async/transient-map.ts'), shim('absent')],
   [join(root, 'node/errors/error-source.ts'), shim('absent')],
   [join(root, 'node/history/history-writer.ts'), shim('absent')],
