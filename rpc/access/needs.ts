@@ -7,6 +7,8 @@ import {
   EXTEND,
   KINSHIP,
   type LaneRequest,
+  PING,
+  PONG,
   STATS,
 } from '../wire/protocol.ts'
 import type { Right } from './rights.ts'
@@ -35,4 +37,6 @@ export const FRAME_NEEDS = {
   [DESCRIBE]: 'nothing',
   [STATS]: 'see',
   [KINSHIP]: 'nothing',
+  [PING]: 'nothing',
+  [PONG]: 'nothing',
 } as const satisfies Record<Exclude<LaneRequest['type'], typeof CALL>, Need>

@@ -10,6 +10,7 @@ import { type CallFrame, decodeCallFrame, isCallFrame, MAX_FIELDS_BYTES } from '
 import { withArguments } from '../streams/argument-streams.ts'
 import { isBuiltin } from '../functions/define-builtin.ts'
 import { servedSpan } from '../tracing/call-span.ts'
+import { CallWindow } from '../flow/call-window.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
 import type { PeerAuth } from '../wire/tree-auth.ts'
 import { LaneFrameReader } from '../wire/lane-frame-reader.ts'
@@ -33,6 +34,8 @@ import {
   KINSHIP_BACK,
   PART_DATA,
   parseRequest,
+  PING,
+  PONG,
   REFUSAL,
   RESULT,
   STATS,
@@ -276,11 +279,25 @@ export class ServedLane {
       case STATS:
         this.#frames.send([RESULT, request.id, this.#dispatcher.readStats()])
         return
+      case PING:
+        this.#onPing()
+        return
+      case PONG:
+        this.#frames.callWindow?.onPong()
+        return
       case KINSHIP:
         this.#authenticate(request.proof)
         if (this.#dispatcher.guests === undefined) this.#grants = request.grants
         this.greetGuard()
     }
+  }
+
+  /** A caller that sends PINGs also answers them, so the replies get a window too. */
+  #onPing(): void {
+    const { link } = this.#wire
+    if (link === undefined) throw new ProtocolError('received a PING that was not negotiated')
+    this.#frames.callWindow ??= new CallWindow(this.#frames, link.budget)
+    this.#frames.callWindow.onPing()
   }
 
   /** Answers a request with FAILURE if the peer lacks the right for it. */

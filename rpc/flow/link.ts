@@ -12,6 +12,8 @@ const FIRST_PROBE_MS = 1_000
 /** A PING follows each such part of the limit, but no fewer bytes than the minimum. */
 const PINGS_PER_LIMIT = 6
 const MIN_PING_BYTES = 32 * 1024
+/** Bytes that a stream sends before it asks the link for room again, so that small items rarely wait behind bulk. */
+export const TURN_BYTES = 16 * 1024
 /** Unanswered PINGs of new streams. Each stream that ends scans them. */
 const MAX_FIRST_PINGS = 64
 /** Bytes in flight beyond the limit at which all turns end. One stream's last item never reaches it. @limit Internal */

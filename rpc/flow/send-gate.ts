@@ -1,7 +1,7 @@
 import type { FrameStream } from '../wire/frame-stream.ts'
 import { PING } from '../wire/protocol.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
-import type { FlowLink, LinkUser } from './link.ts'
+import { type FlowLink, type LinkUser, TURN_BYTES } from './link.ts'
 import { WINDOW_BYTES } from './receive-window.ts'
 
 /**
@@ -12,8 +12,6 @@ import { WINDOW_BYTES } from './receive-window.ts'
 export const SHARED_WINDOW_BYTES = 64 * 1024
 /** Bytes sent after the last call before a stream counts as alone again. @limit Internal */
 export const CALM_BYTES = 4 * 1024 * 1024
-/** Bytes that a stream sends before it asks the link for room again, so that small items rarely wait behind bulk. */
-const TURN_BYTES = 16 * 1024
 
 /** Holds one stream's data back, so that calls on the same connection do not queue behind too much of it. */
 export class SendGate implements LinkUser {

@@ -34,7 +34,7 @@ export class Multiplexer {
     this.lane = lane
     this.#frames = frames
     this.#onEmpty = onEmpty
-    // Credits bound the channels. If yamux held them back too, calls would wait with them.
+    // Credits bound the channels, and the call window the calls. If yamux held channels back, calls would wait too.
     lane.widen?.(2 * MAX_WINDOW_BYTES)
   }
 

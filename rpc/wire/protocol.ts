@@ -26,7 +26,7 @@ export const STOPPING = 'stopping'
 /** Travels as a CANCEL of id 0, for the same reason. */
 export const EXTEND = 'extend'
 
-/** Frame types of a channel. */
+/** Frame types of a channel. A lane has PING and PONG too. */
 export const HELLO = 1
 export const ITEM = 2
 export const CREDIT = 3
@@ -109,12 +109,12 @@ export type LaneRequest =
     }
   | { readonly type: typeof EXTEND; readonly id: number; readonly timeoutMs: number }
   | { readonly type: typeof CANCEL_ACTOR; readonly id: number; readonly by: string; readonly why: string }
-  | { readonly type: typeof DESCRIBE | typeof STATS; readonly id: number }
+  | { readonly type: typeof DESCRIBE | typeof STATS | typeof PING | typeof PONG; readonly id: number }
   | { readonly type: typeof KINSHIP; readonly id: number; readonly proof: unknown; readonly grants: unknown }
 
 export type LaneReply =
   | { readonly type: typeof RESULT; readonly id: number; readonly value: unknown }
-  | { readonly type: typeof LARGE_OUTCOME; readonly id: number }
+  | { readonly type: typeof LARGE_OUTCOME | typeof PING | typeof PONG; readonly id: number }
   | { readonly type: typeof CHUNK; readonly id: number; readonly bytes: number }
   | {
       readonly type: typeof FAILURE
@@ -185,6 +185,8 @@ export function parseRequest(frame: unknown): LaneRequest {
       return { type, id, by: readText(a), why: readText(b) }
     case DESCRIBE:
     case STATS:
+    case PING:
+    case PONG:
       return { type, id }
     case KINSHIP:
       return { type, id, proof: a, grants: b }
@@ -198,7 +200,7 @@ export function parseReply(frame: unknown): LaneReply {
   const [type, id, a, b, c, d] = fields(frame)
   if (!isCount(id)) throw new ProtocolError('a lane frame has no request id')
   if (type === RESULT) return { type, id, value: a }
-  if (type === LARGE_OUTCOME) return { type, id }
+  if (type === LARGE_OUTCOME || type === PING || type === PONG) return { type, id }
   if (type === CHUNK && isCount(a)) return { type, id, bytes: a }
   if (type === FAILURE && id === 0 && isCount(a) && Array.isArray(b))
     return { type: STOPPING, id, lastId: a, unstarted: b }

@@ -80,7 +80,7 @@ test('every frame type has a right, or belongs to a call that was checked', () =
   // EXTEND travels as a CANCEL.
   const needing = Object.keys(FRAME_NEEDS).filter((type) => type !== protocol.EXTEND)
   expect(typesKnownTo(protocol.parseRequest)).toEqual([protocol.CALL, ...needing.map(Number)])
-  expect(typesKnownTo(protocol.parseReply)).toEqual([RESULT, FAILURE, LARGE_OUTCOME, REFUSAL, KINSHIP_BACK])
+  expect(typesKnownTo(protocol.parseReply)).toEqual([PING, PONG, RESULT, FAILURE, LARGE_OUTCOME, REFUSAL, KINSHIP_BACK])
   expect(typesKnownTo(protocol.parseStreamFrame)).toEqual([
     HELLO,
     ITEM,

@@ -54,6 +54,14 @@ test('large arguments keep little in flight, also as the first streams of a conn
   expect(await bytesAhead(async () => await portal.run(secondArgument, bytes))).toBeLessThan(MAX_BYTES_AHEAD)
 })
 
+test.each([false, true])('plain calls keep little in flight; the lane has had a channel: %s', async (hadChannel) => {
+  await using stack = new AsyncDisposableStack()
+  const { portal, bytesAhead } = await openPair(stack)
+  if (hadChannel) stack.use(await portal.openContext(repeat))
+  const bytes = new Uint8Array(100_000)
+  expect(await bytesAhead(async () => await portal.run(secondArgument, bytes))).toBeLessThan(MAX_BYTES_AHEAD / 2)
+})
+
 test('a burst of streams on a link that is not measured yet sends only a few PINGs', () => {
   const link = new FlowLink(new WindowBudget())
   const ping = vi.fn<() => void>()

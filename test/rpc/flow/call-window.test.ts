@@ -1,0 +1,72 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { expose } from '../../../index.ts'
+import { type InProcessActor, meshInProcess } from '../../support/mesh-in-process.ts'
+import { startLockstepLink } from '../fixtures/lockstep-link.ts'
+
+const CALLS = 60
+const BYTES = 100_000
+const state = { count: 0, scratch: Buffer.alloc(BYTES) }
+
+function take(bytes: Uint8Array): number {
+  return bytes.length
+}
+
+/** Returns the same objects from each call. */
+function stamp(count: number): typeof state {
+  state.count = count
+  state.scratch.fill(count)
+  return state
+}
+
+function giveFunction(): unknown {
+  return { take }
+}
+
+const functions = expose(import.meta, { take, stamp, giveFunction }, 'window')
+
+async function connect(megabits: number) {
+  const mesh = await meshInProcess([functions])
+  const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
+  const port = Number(/127\.0\.0\.1\/tcp\/(\d+)/.exec(b.target.addresses.join(' '))![1])
+  const link = await startLockstepLink(port, 40)
+  onTestFinished(async () => {
+    await using _ = mesh
+    using _link = link
+  })
+  link.megabits = megabits
+  const portal = a.portalTo({ target: { ...b.target, addresses: [`/ip4/127.0.0.1/tcp/${link.port}/p2p/${b.id}`] } })
+  await portal.ping()
+  await portal.ping()
+  const burst = async (way: string) =>
+    await Promise.all(
+      Array.from({ length: CALLS }, async (_, i) =>
+        way === 'calls' ? await portal.run(take, new Uint8Array(BYTES)) : await portal.run(stamp, i),
+      ),
+    )
+  return { link, portal, burst }
+}
+
+test.each(['calls', 'replies'])('a slow link has few %s in flight', async (way) => {
+  const { link, burst } = await connect(10)
+  await burst(way)
+  expect(link.peakBytes).toBeLessThan(5 * BYTES)
+})
+
+test.each(['calls', 'replies'])('a fast, long link has many %s in flight', async (way) => {
+  const { link, burst } = await connect(10_000)
+  await burst(way)
+  expect(link.peakBytes).toBeGreaterThan(10 * BYTES)
+})
+
+test('a result that waits for the link is what its function has returned', async () => {
+  const { burst } = await connect(10)
+  const results = (await burst('replies')) as (typeof state)[]
+  expect(results.map(({ count, scratch }) => [count, scratch.at(-1)])).toEqual(results.map((_, i) => [i, i]))
+})
+
+test('a result that cannot be sent is named, also while others wait', async () => {
+  const { portal, burst } = await connect(10)
+  const replies = burst('replies')
+  await expect(portal.run(giveFunction)).rejects.toThrow('the result of window#giveFunction')
+  await replies
+})
