@@ -187,8 +187,9 @@ export class FlowLink {
       this.#restarting ||= besideCalls && now - this.#acknowledgedAt > this.#estimate.targetMs(true) / 2
     }
     if (now >= this.#probeAt) {
-      if (!isEmpty) return 0
-      this.#probe(user)
+      if (isEmpty) this.#probe(user)
+      // A probe needs an empty link. Light traffic leaves one soon enough, and is not held up.
+      else if (this.isFull || this.#sent - this.#acknowledged > MAX_OVERDRAFT_BYTES) return 0
     }
     const room = this.#estimate.limit(besideCalls, this.#restarting) - (this.#sent - this.#acknowledged)
     // Without a PING in flight, nothing would end a wait.

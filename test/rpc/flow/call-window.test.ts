@@ -1,5 +1,7 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { expose } from '../../../index.ts'
+import { CallWindow } from '../../../rpc/flow/call-window.ts'
+import { WindowBudget } from '../../../rpc/flow/window-budget.ts'
 import { type InProcessActor, meshInProcess } from '../../support/mesh-in-process.ts'
 import { startLockstepLink } from '../fixtures/lockstep-link.ts'
 
@@ -56,6 +58,19 @@ test.each(['calls', 'replies'])('a fast, long link has many %s in flight', async
   const { link, burst } = await connect(10_000)
   await burst(way)
   expect(link.peakBytes).toBeGreaterThan(10 * BYTES)
+})
+
+test('light traffic never waits for a measurement of the link', () => {
+  let now = 0
+  using _ = vi.spyOn(performance, 'now').mockImplementation(() => now)
+  const pings: number[] = []
+  const frames = { send() {}, wakeSenders() {}, sendControl: () => void pings.push(now) }
+  const window = new CallWindow(frames, new WindowBudget())
+  for (; now < 30_000; now += 5) {
+    for (; now - (pings[0] ?? now) >= 80; pings.shift()) window.onPong()
+    expect(window.isOpen()).toBe(true)
+    window.sent(1_024)
+  }
 })
 
 test('a result that waits for the link is what its function has returned', async () => {
