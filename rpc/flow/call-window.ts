@@ -27,7 +27,8 @@ export class CallWindow implements LinkUser {
 
   /** Whether a call or reply may be sent. Once true, it stays so until one is. */
   isOpen(): boolean {
-    if (this.#turnBytes <= 0 && this.#link.admit(this)) this.#turnBytes = TURN_BYTES
+    // Light traffic does not ask, because a probe that is due would hold it until the link is empty.
+    if (this.#turnBytes <= 0 && (this.#link.isLightlyUsed || this.#link.admit(this))) this.#turnBytes = TURN_BYTES
     return this.#turnBytes > 0
   }
 

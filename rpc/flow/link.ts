@@ -1,6 +1,6 @@
 import { PIECE_BYTES } from '../wire/protocol.ts'
 import type { LaneWindow } from './lane-window.ts'
-import { LinkEstimate } from './link-estimate.ts'
+import { LinkEstimate, MIN_IN_FLIGHT_BYTES } from './link-estimate.ts'
 import type { WindowBudget } from './window-budget.ts'
 
 /**
@@ -39,6 +39,9 @@ interface Ping {
   /** Bytes in flight when it was sent, and the time of the last acknowledgement before that. */
   readonly inFlight: number
   readonly since: number
+  /** When the bytes after the previous PING began, and how long it took to send all that were in flight. */
+  readonly beganAt: number
+  readonly sendingMs: number
 }
 
 /**
@@ -64,6 +67,7 @@ export class FlowLink {
   #sentEarly = 0
   #sent = 0
   #pinged = 0
+  #unpingedAt = 0
   #acknowledged = 0
   #acknowledgedAt = 0
   #probeAt = 0
@@ -95,6 +99,11 @@ export class FlowLink {
 
   get isFull(): boolean {
     return this.#waiting.size > 0
+  }
+
+  /** Whether some bytes are in flight, but too few to reach any limit. */
+  get isLightlyUsed(): boolean {
+    return this.#pings.length > 0 && !this.isFull && this.#sent - this.#acknowledged < MIN_IN_FLIGHT_BYTES
   }
 
   /** Whether many streams have used their turns at once. Calls and cancels would wait behind any further data. */
@@ -131,6 +140,7 @@ export class FlowLink {
       this.negotiated = this.willAdapt && this.#sentEarly > MAX_OVERDRAFT_BYTES
       return
     }
+    if (this.#sent === this.#pinged) this.#unpingedAt = performance.now()
     this.#sent += bytes
     const unpinged = this.#sent - this.#pinged
     if (unpinged >= MIN_PING_BYTES && unpinged * PINGS_PER_LIMIT >= this.#estimate.limit(user.besideCalls()))
@@ -147,11 +157,12 @@ export class FlowLink {
   onPong(user: LinkUser): boolean {
     const at = this.#pings.findIndex((ping) => ping.user === user)
     if (at < 0) return false
-    const { sentAt, offset, inFlight, since } = this.#pings.splice(at, 1)[0]!
+    const { sentAt, offset, inFlight, since, sendingMs } = this.#pings.splice(at, 1)[0]!
     const now = performance.now()
     this.#estimate.addRoundTrip(now - sentAt)
     if (inFlight > 0 && now > since) {
-      this.#estimate.addDelivery(inFlight, now - since)
+      // Most bytes of a trickle had arrived before their PING left, so it does not show the link's rate.
+      if (sendingMs <= 2 * (now - since)) this.#estimate.addDelivery(inFlight, now - since)
       this.#restarting = false
     }
     this.#acknowledged = Math.max(this.#acknowledged, offset)
@@ -187,9 +198,8 @@ export class FlowLink {
       this.#restarting ||= besideCalls && now - this.#acknowledgedAt > this.#estimate.targetMs(true) / 2
     }
     if (now >= this.#probeAt) {
-      if (isEmpty) this.#probe(user)
-      // A probe needs an empty link. Light traffic leaves one soon enough, and is not held up.
-      else if (this.isFull || this.#sent - this.#acknowledged > MAX_OVERDRAFT_BYTES) return 0
+      if (!isEmpty) return 0
+      this.#probe(user)
     }
     const room = this.#estimate.limit(besideCalls, this.#restarting) - (this.#sent - this.#acknowledged)
     // Without a PING in flight, nothing would end a wait.
@@ -210,7 +220,10 @@ export class FlowLink {
   #ping(user: LinkUser): void {
     const sentAt = performance.now()
     const since = this.#pings.length === 0 ? sentAt : Math.max(this.#acknowledgedAt, this.#pings[0]!.sentAt)
-    this.#pings.push({ user, sentAt, offset: this.#sent, inFlight: this.#sent - this.#acknowledged, since })
+    const inFlight = this.#sent - this.#acknowledged
+    const beganAt = this.#sent === this.#pinged ? sentAt : this.#unpingedAt
+    const sendingMs = sentAt - (this.#pings[0]?.beganAt ?? beganAt)
+    this.#pings.push({ user, sentAt, offset: this.#sent, inFlight, since, beganAt, sendingMs })
     this.#pinged = this.#sent
     user.ping(this.#estimate.targetMs(user.besideCalls()))
   }

@@ -60,17 +60,20 @@ test.each(['calls', 'replies'])('a fast, long link has many %s in flight', async
   expect(link.peakBytes).toBeGreaterThan(10 * BYTES)
 })
 
-test('light traffic never waits for a measurement of the link', () => {
+test('light traffic never waits for a probe, and does not widen the window', () => {
   let now = 0
   using _ = vi.spyOn(performance, 'now').mockImplementation(() => now)
   const pings: number[] = []
   const frames = { send() {}, wakeSenders() {}, sendControl: () => void pings.push(now) }
   const window = new CallWindow(frames, new WindowBudget())
-  for (; now < 30_000; now += 5) {
-    for (; now - (pings[0] ?? now) >= 80; pings.shift()) window.onPong()
+  for (; now < 60_000; now += 4) {
+    for (; now - (pings[0] ?? now) >= 160; pings.shift()) window.onPong()
     expect(window.isOpen()).toBe(true)
-    window.sent(1_024)
+    window.sent(256)
   }
+  let burst = 0
+  for (; window.isOpen(); burst += 1_024) window.sent(1_024)
+  expect(burst).toBeLessThan(2 * BYTES)
 })
 
 test('a result that waits for the link is what its function has returned', async () => {
