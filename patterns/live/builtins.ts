@@ -1,10 +1,10 @@
 import * as option from '../../node/input/option-types.ts'
-import { defineBuiltin, orElse, returns, rightTo } from '../../rpc/functions/define-builtin.ts'
+import { defineBuiltin, orElse, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
 import { readEncoded, readKey, readName } from './entries.ts'
 
 /**
- * Streams `{ added, removed, seen }`: first all rows, then the changes; see [Live state](#live-state). `role` is
- * `presence`, `keeper` or `mirror`.
+ * Streams `{ added, removed, seen, witnesses }`: first all rows, then the changes; see [Live state](#live-state).
+ * `role` is `presence`, `keeper` or `mirror`. A mirror sends a `greeting`.
  *
  * @needs `subscribe` of that name, and membership
  */
@@ -15,6 +15,7 @@ export const LIVE_FEED = defineBuiltin({
   args: [
     ['name', readName],
     ['role', option.oneOf(['presence', 'keeper', 'mirror'])],
+    ['greeting?', unchecked<unknown>()],
   ],
   result: returns<unknown>(),
 })

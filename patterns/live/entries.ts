@@ -16,6 +16,8 @@ const MAX_LIVE_VALUE_BYTES = 64 * 1024
 export const PRESENCE_PREFIX = 'greenroom:presence:'
 /** The same for the keepers of a map. The group's name is also the namespace of the map's module. */
 export const MAP_PREFIX = 'greenroom:map:'
+/** The same for the mirrors that have a witness to hand to a keeper. */
+export const WITNESS_PREFIX = 'greenroom:witness:'
 
 /** An entry of a presence or a shared map. Its value is a copy. */
 export interface LiveEntry<T> {

@@ -15,8 +15,8 @@ export const localStates: LazyState<LocalState> = new LazyState(
 /** Presence and shared maps, and the statistics of all live state. */
 export const liveState: Feature = {
   builtins: [
-    serve(LIVE_FEED, async function* (runtime: ActorRuntime, peer, name, role) {
-      yield* (await localStates.load(runtime)).serveFeed(peer, name, role)
+    serve(LIVE_FEED, async function* (runtime: ActorRuntime, peer, name, role, greeting) {
+      yield* (await localStates.load(runtime)).serveFeed(peer, name, role, greeting)
     }),
     serve(MAP_WRITE, async (runtime: ActorRuntime, _peer, name, key, value) => {
       return await (await localStates.load(runtime)).serveWrite(name, key, value)

@@ -3,13 +3,11 @@ import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import { ProtocolError } from '../../node/errors/errors.ts'
 import * as v from '../../node/input/shapes.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { Row, Table } from './table.ts'
+import type { Row, Seen, Table } from './table.ts'
+import { WITNESS, type Witness } from './witness.ts'
 
 /** What a follower is to its source. */
 export type Role = 'presence' | 'keeper' | 'mirror'
-
-/** By writer, the highest counter that a copy of a map has seen. */
-export type Seen = ReadonlyMap<string, number>
 
 /** An item of a feed. The first has all rows and counters, and each later one those that have changed. */
 export interface Batch {
@@ -17,6 +15,7 @@ export interface Batch {
   /** Ids of rows. */
   readonly removed: readonly string[]
   readonly seen: readonly (readonly [writer: string, counter: number])[]
+  readonly witnesses: readonly Witness[]
 }
 
 const BATCH: v.Shape<Batch> = v.object({
@@ -24,15 +23,23 @@ const BATCH: v.Shape<Batch> = v.object({
   added: v.matching<Row[]>('a list of rows', (rows) => Array.isArray(rows) && rows.every(isRow)),
   removed: v.list(v.string),
   seen: v.entries(v.count),
+  witnesses: v.list(WITNESS),
 })
 
 /** Yields a table as batches, for as long as the follower reads. */
-export function batchesOf(table: Table, seen: Seen = new Map()): AsyncGenerator<unknown, never> {
+export function batchesOf(
+  table: Table,
+  seen: Seen = new Map(),
+  held = (): readonly Witness[] => [],
+): AsyncGenerator<unknown, never> {
   const told = new Map<string, number>()
+  const sent = new WeakSet<Witness>()
   return table.follow((added, removed) => {
     const risen = [...seen].filter(([writer, counter]) => told.get(writer) !== counter)
     for (const [writer, counter] of risen) told.set(writer, counter)
-    return { added, removed: removed.map(({ id }) => id), seen: Object.fromEntries(risen) }
+    const witnesses = held().filter((witness) => !sent.has(witness))
+    for (const witness of witnesses) sent.add(witness)
+    return { added, removed: removed.map(({ id }) => id), seen: Object.fromEntries(risen), witnesses }
   })
 }
 

@@ -16,7 +16,7 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { isStopping } from '../../rpc/caller/refusals.ts'
 import { askStream } from '../../rpc/functions/define-builtin.ts'
 import { LIVE_FEED } from './builtins.ts'
-import { MAP_PREFIX, PRESENCE_PREFIX } from './entries.ts'
+import { MAP_PREFIX, PRESENCE_PREFIX, WITNESS_PREFIX } from './entries.ts'
 import { type Batch, readBatch, type Role } from './feed.ts'
 
 /** How long the first use of a presence or a shared map waits for its sources. It then throws `NOT_SYNCED`. @limit Live state */
@@ -27,6 +27,8 @@ const LIVE_SYNC_MS = 30_000
  * @limit Live state
  */
 export const KEEPER_WAIT_MS = 10_000
+/** How long a map's first use waits for mirrors to hand over their witnesses. It then goes on. @limit Internal */
+const WITNESS_WAIT_MS = 5_000
 /** The first and the longest delay before a broken feed is opened again. @limit Internal, with MAX_RETRY_MS */
 const FIRST_RETRY_MS = 200
 const MAX_RETRY_MS = 2_000
@@ -55,6 +57,7 @@ interface FollowerOptions {
   readonly name: string
   readonly role: Role
   readonly apply: (batch: Batch, source: Source, isSnapshot: boolean) => void
+  readonly greeting?: () => unknown
   /** Called when a source is down, or a right is missing. */
   readonly forget?: (source: Source) => void
 }
@@ -74,6 +77,7 @@ export class Follower {
   #meeting: MeshTimer | undefined
   /** Whether all sources have once had a snapshot here, at a time when they were all known. */
   #isSynced = false
+  #isWitnessed = false
 
   constructor(runtime: ActorRuntime, options: FollowerOptions) {
     const { discovery, scope } = runtime
@@ -101,7 +105,8 @@ export class Follower {
       if (this.#hasMetMesh && this.sources.length === 0) throw noKeeper(this.what)
       await this.until(LIVE_SYNC_MS - KEEPER_WAIT_MS, isOver)
     }
-    this.throwIfRefused()
+    const refusal = this.#refusal()
+    if (refusal !== undefined) throw new NotGranted(refusal.right, refusal.message)
     if (this.#isSynced) return
     const silent = this.sources.filter(({ feed }) => feed === undefined)
     const why = this.#hasMetMesh
@@ -111,9 +116,13 @@ export class Follower {
     throw new GreenroomError('NOT_SYNCED', message, { cause: silent[0]?.failure })
   }
 
-  throwIfRefused(): void {
-    const refusal = this.#refusal()
-    if (refusal !== undefined) throw new NotGranted(refusal.right, refusal.message)
+  /** Like `untilSynced`. A keeper that is back from a partition may have a key whose delete only a mirror knows of. */
+  async untilWitnessed(): Promise<void> {
+    await this.untilSynced()
+    if (this.#isWitnessed) return
+    const group = WITNESS_PREFIX + this.#options.name
+    await this.until(WITNESS_WAIT_MS, () => this.#runtime.discovery.state.registry.members(group).length === 0)
+    this.#isWitnessed = true
   }
 
   /** Waits until `holds`, which is asked after each batch and change of the mesh. Returns false after `ms`. A cancel point. */
@@ -137,8 +146,9 @@ export class Follower {
   /** Starts and stops feeds to match the registry. */
   #review(): void {
     const wanted = this.#wanted()
-    for (const source of this.#sources.values()) if (!wanted.has(idOf(source.record))) this.#stop(source)
     for (const [id, record] of wanted) this.#sources.getOrInsertComputed(id, () => this.#start(record))
+    // This comes second, because `forget` may change the registry, and so begin another review.
+    for (const source of this.#sources.values()) if (!wanted.has(idOf(source.record))) this.#stop(source)
     this.#noteMeeting()
     this.#changed()
   }
@@ -235,11 +245,11 @@ export class Follower {
   }
 
   async #read(source: Source): Promise<void> {
-    const { name, role, apply } = this.#options
+    const { name, role, apply, greeting } = this.#options
     const { discovery, rpc } = this.#runtime
     const portal = rpc.portal(targetOf(discovery.state.registry.get(source.record.peerId) ?? source.record))
     const feed: OpenFeed = { portal, seen: new Map() }
-    for await (const item of askStream(portal, LIVE_FEED, name, role)) {
+    for await (const item of askStream(portal, LIVE_FEED, name, role, greeting?.())) {
       source.scope.throwIfCancelled()
       const refusal = this.#distrust(source)
       source.isDistrusted = refusal !== undefined
@@ -262,7 +272,7 @@ export function noKeeper(what: string): GreenroomError {
 }
 
 /** The peer's refusal in the error of a call, if any. */
-function refusalIn(error: unknown): NotGranted | undefined {
+export function refusalIn(error: unknown): NotGranted | undefined {
   return error instanceof RemoteActorError && error.cause instanceof NotGranted ? error.cause : undefined
 }
 

@@ -20,7 +20,9 @@ export interface LiveReader<T> {
   list(): Promise<LiveEntry<T>[]>
   /**
    * Yields all entries as `added`, and then the changes, until you leave the loop. A slow reader gets several changes as
-   * one, and misses an entry that came and went in between. It waits and throws as `list` does. A cancel point.
+   * one, and misses an entry that came and went in between. Before each item it waits and throws as `list` does, so
+   * it throws `NO_MEMBER` when a map has had no keeper for 10 s. If a new keeper starts in time, it yields the lost entries
+   * as `removed`. A cancel point.
    */
   watch(): AsyncGenerator<LiveChanges<T>, never>
 }

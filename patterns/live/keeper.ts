@@ -1,6 +1,8 @@
+import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { pollUntil } from '../../node/async/poll-until.ts'
-import { GreenroomError } from '../../node/errors/errors.ts'
+import { GreenroomError, ProtocolError } from '../../node/errors/errors.ts'
+import * as v from '../../node/input/shapes.ts'
 import { openTestMeshes } from '../../node/scopes/per-actor.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { MAP_PREFIX } from './entries.ts'
@@ -8,28 +10,36 @@ import { Follower, KEEPER_WAIT_MS, type Source } from './follower.ts'
 import { covers, MapCopy } from './map-copy.ts'
 import { addLiveStats } from './stats.ts'
 import { rowId, type Table } from './table.ts'
+import { WITNESS } from './witness.ts'
 
 /** How long a write waits for all keepers. After that, two are enough. @limit Internal */
 const ALL_KEEPERS_MS = 1_000
-/** How long an actor's start waits for the copies of the other keepers. @limit Internal */
+/** How long an actor's start, or a new mirror's snapshot, waits for the copies of the other keepers. @limit Internal */
 const START_SYNC_MS = 5_000
+
+const GREETING = v.object({ witnesses: v.list(WITNESS), keepers: v.list(v.string) })
 
 /** A shared map in an actor that lists it in `modules`. It follows all other keepers. */
 export class Keeper {
   readonly copy = new MapCopy()
   readonly shown: Table = this.copy.shown
   readonly #runtime: ActorRuntime
+  readonly #name: string
   readonly #follower: Follower
+  /** The keepers that were allowed to publish when they went down. Their grants are forgotten then. */
+  readonly #trusted = new Set<string>()
   #writing = 0
   #isStopping = false
 
   constructor(runtime: ActorRuntime, name: string) {
     this.#runtime = runtime
+    this.#name = name
     runtime.discovery.metadata.join(MAP_PREFIX + name, { outlastsDrain: true })
     this.#follower = new Follower(runtime, {
       name,
       role: 'keeper',
       apply: (batch, { feed }) => this.copy.merge(batch, feed!.seen),
+      forget: ({ record, isDistrusted }) => this.#trusted[isDistrusted === false ? 'add' : 'delete'](record.peerId),
     })
     addLiveStats(runtime, () => ({ type: 'map', name, ...this.copy.shown.figures }))
     const outbox = { label: `confirming writes to ${this.#follower.what}`, flush: async () => await this.#finish() }
@@ -42,15 +52,25 @@ export class Keeper {
     return this.#isStopping
   }
 
-  async synced(): Promise<Follower> {
+  async synced(): Promise<void> {
+    await this.#follower.untilWitnessed()
+  }
+
+  /** Takes a mirror's witnesses if it and their source may publish, and waits until it can have its snapshot. */
+  async admit(mirror: string, greeting: unknown): Promise<void> {
+    const { witnesses, keepers } = v.read(GREETING, greeting, (why) => new ProtocolError(`invalid greeting: ${why}`))
+    const mayWrite = (id: string): boolean => !grantsOfActor(this.#runtime).check(id, `publish ${this.#name}`)
+    this.copy.hear(witnesses.filter(({ from }) => mayWrite(mirror) && (this.#trusted.has(from) || mayWrite(from))))
     await this.#follower.untilSynced()
-    return this.#follower
+    // After a partition, a new mirror may see other keepers before this one does.
+    if (keepers.length > 0) await this.untilCopied(keepers)
   }
 
   /** A rollout stops the old keepers once this one has started, so it takes their copies first. */
-  async untilCopied(): Promise<void> {
+  async untilCopied(ids: readonly string[] = []): Promise<void> {
     const hasAnswered = ({ feed, failure }: Source): boolean => feed !== undefined || failure !== undefined
-    await this.#follower.until(START_SYNC_MS, () => this.#follower.sources.every(hasAnswered))
+    const isUp = (id: string): boolean => this.#runtime.discovery.state.registry.get(id) !== undefined
+    await this.#follower.until(START_SYNC_MS, () => ids.every(isUp) && this.#follower.sources.every(hasAnswered))
   }
 
   /** Sets or deletes a key, and returns the write's id once it survives a crash. */

@@ -38,7 +38,7 @@ export class LocalPresence {
     }
   }
 
-  async synced(): Promise<Follower> {
+  async synced(): Promise<void> {
     this.#follower ??= new Follower(this.#runtime, {
       name: this.#name,
       role: 'presence',
@@ -46,7 +46,6 @@ export class LocalPresence {
       forget: (source) => this.#forget(source),
     })
     await this.#follower.untilSynced()
-    return this.#follower
   }
 
   /** The actor stays in the group for life, so that no later entry waits for gossip. Its users outlast a drain's start. */

@@ -68,23 +68,22 @@ export class LocalState {
   }
 
   async *watch(part: Readable): AsyncGenerator<LiveChanges<unknown>, never> {
-    const follower = await part.synced()
     let isFirst = true
-    return yield* part.shown.follow((added, removed) => {
-      follower.throwIfRefused()
+    const shape = (added: Row[], removed: Row[]): LiveChanges<unknown> | undefined => {
       if (!isFirst && added.length + removed.length === 0) return undefined
       isFirst = false
       return { added: added.map(entryOf), removed: removed.map(entryOf) }
-    })
+    }
+    return yield* part.shown.follow(shape, async () => await part.synced())
   }
 
-  async *serveFeed(peer: string, name: string, role: Role): AsyncGenerator<unknown, never> {
+  async *serveFeed(peer: string, name: string, role: Role, greeting: unknown): AsyncGenerator<unknown, never> {
     await showGrants(this.#runtime, peer)
     if (role === 'presence') return yield* batchesOf(this.presence(name).own)
     const keeper = this.#keeper(name)
     // Keepers that start together wait for each other's feeds, so only a mirror's can wait.
-    if (role === 'mirror') await keeper.synced()
-    return yield* batchesOf(keeper.copy.all, keeper.copy.seen)
+    if (role === 'mirror') await keeper.admit(peer, greeting)
+    return yield* batchesOf(keeper.copy.all, keeper.copy.seen, () => (role === 'keeper' ? keeper.copy.witnesses : []))
   }
 
   async serveWrite(name: string, key: string, value: Uint8Array | undefined): Promise<[string, number] | null> {

@@ -22,7 +22,12 @@ export interface SharedMap<T> extends LiveReader<T>, ExposedModule {
    * @throws NotGranted if the keeper requires grants, and this actor lacks `publish NAME` or `subscribe NAME`
    */
   set(key: string, value: T): Promise<void>
-  /** Deletes a key, if it exists. It resolves and throws as `set` does. */
+  /**
+   * Deletes a key, if its keeper has it. It resolves and throws as `set` does.
+   *
+   * A keeper that was cut off does not bring the key back while any keeper or mirror that has seen the delete lives. A
+   * mirror without `publish NAME` cannot tell that keeper, so it hides the key only from its own reads.
+   */
   delete(key: string): Promise<void>
 }
 

@@ -18,6 +18,9 @@ export interface Row {
   readonly stamp?: string
 }
 
+/** By writer, the highest counter that a copy of a map has seen. */
+export type Seen = ReadonlyMap<string, number>
+
 /** The changes that a reader has yet to get, by id. */
 interface Unread {
   readonly added: Map<string, Row>
@@ -77,8 +80,12 @@ export class Table {
    * holds at most the rows of its last item's time and of the present. A cancel point.
    *
    * @param shape makes an item, in the same tick in which its changes are taken; undefined skips it
+   * @param ready is awaited before each item
    */
-  async *follow<Item>(shape: (added: Row[], removed: Row[]) => Item | undefined): AsyncGenerator<Item, never> {
+  async *follow<Item>(
+    shape: (added: Row[], removed: Row[]) => Item | undefined,
+    ready?: () => Promise<unknown>,
+  ): AsyncGenerator<Item, never> {
     const unread: Unread = { added: new Map(this.#rows), removed: new Map(), isDue: true }
     this.#readers.add(unread)
     try {
@@ -87,6 +94,7 @@ export class Table {
           currentScope(),
           this.#changed.until(() => unread.isDue),
         )
+        await ready?.()
         unread.isDue = false
         const item = shape(takeAll(unread.added), takeAll(unread.removed))
         if (item !== undefined) yield item
