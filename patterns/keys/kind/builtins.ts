@@ -58,8 +58,9 @@ export const KEYS_PROBE = defineBuiltin({
 /** A child that owns keys asks its root when it starts. Returns the hashes of the advert `formerOwners`. */
 export const KEYS_FORMER_OWNERS = defineBuiltin({
   name: 'keysFormerOwners',
-  needs: 'own tree',
+  // A placed actor has another tree key than its root.
+  needs: 'membership',
   args: [],
   result: returns<readonly number[]>(),
-  whileStopping: 'own tree',
+  whileStopping: 'everyone',
 })

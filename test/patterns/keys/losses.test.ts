@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { issueGrant } from '../../../admin.ts'
 import { currentDiscovery } from '../../../discovery/shell/discovery.ts'
 import { joinGroup, openNursery } from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
@@ -46,6 +47,14 @@ describe('open gets lostAt although no owner is left', () => {
   test('after a cancel of the only owner, which is a child', async () => {
     await using mesh = await openTestMesh()
     expect(await mesh.act(ownTwice)).toMatchObject(TOLD_THE_SECOND_TIME)
+  })
+
+  test('after a cancel of the only owner, which is placed on a host that requires grants', async () => {
+    await using mesh = await openTestMesh({ mesh: 'market' })
+    const host = await mesh.startActor('host', { allowSpawn: true, grants: 'required' })
+    const shop = await mesh.startActor('shop')
+    await host.act(() => issueGrant({ to: shop.id, can: 'all, spawn' }))
+    expect(await shop.act(() => ownTwice('host'))).toMatchObject(TOLD_THE_SECOND_TIME)
   })
 
   test("after a cancel of a child's child, before the root's record can arrive", async () => {
