@@ -1,6 +1,21 @@
 import { PING, PONG } from '../wire/protocol.ts'
 import { FlowLink, type LinkUser, TURN_BYTES } from './link.ts'
+import { LinkEstimate, MAX_IN_FLIGHT_BYTES, MIN_IN_FLIGHT_BYTES } from './link-estimate.ts'
 import type { WindowBudget } from './window-budget.ts'
+
+/**
+ * Calls in flight may take this many round trips to arrive, plus the slack. Streams aim at two, in either direction, and
+ * their queue would leave no room for calls that did the same.
+ */
+const ROUND_TRIPS = 4
+const SLACK_MS = 20
+
+class CallEstimate extends LinkEstimate {
+  override limit(): number {
+    const bytes = this.isMeasured ? this.bytesPerMs * (ROUND_TRIPS * this.roundTripMs + SLACK_MS) : 0
+    return Math.min(MAX_IN_FLIGHT_BYTES, Math.max(2 * MIN_IN_FLIGHT_BYTES, bytes))
+  }
+}
 
 /** The part of a lane's frame stream that its window uses. */
 interface LaneFrames {
@@ -21,7 +36,7 @@ export class CallWindow implements LinkUser {
 
   constructor(frames: LaneFrames, budget: WindowBudget) {
     this.#frames = frames
-    this.#link = new FlowLink(budget)
+    this.#link = new FlowLink(budget, false, undefined, new CallEstimate())
     this.#link.negotiated = true
   }
 

@@ -78,8 +78,13 @@ export class FlowLink {
   #restarting = false
   #serving = false
 
-  constructor(budget: WindowBudget, isLocal = false, newLaneWindow?: (link: FlowLink) => LaneWindow) {
-    this.#estimate = new LinkEstimate(isLocal)
+  constructor(
+    budget: WindowBudget,
+    isLocal = false,
+    newLaneWindow?: (link: FlowLink) => LaneWindow,
+    estimate: LinkEstimate = new LinkEstimate(isLocal),
+  ) {
+    this.#estimate = estimate
     this.budget = budget
     this.isLocal = isLocal
     this.laneWindow = isLocal ? undefined : newLaneWindow?.(this)

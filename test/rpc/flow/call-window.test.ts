@@ -1,7 +1,10 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { expose } from '../../../index.ts'
+import { ReplyQueue } from '../../../rpc/callee/reply-queue.ts'
 import { CallWindow } from '../../../rpc/flow/call-window.ts'
 import { WindowBudget } from '../../../rpc/flow/window-budget.ts'
+import { FrameStream } from '../../../rpc/wire/frame-stream.ts'
+import { memoryWires } from '../../../rpc/wire/wire.ts'
 import { type InProcessActor, meshInProcess } from '../../support/mesh-in-process.ts'
 import { startLockstepLink } from '../fixtures/lockstep-link.ts'
 
@@ -80,6 +83,42 @@ test('a result that waits for the link is what its function has returned', async
   const { burst } = await connect(10)
   const results = (await burst('replies')) as (typeof state)[]
   expect(results.map(({ count, scratch }) => [count, scratch.at(-1)])).toEqual(results.map((_, i) => [i, i]))
+})
+
+test('replies that wait keep their order, also against those of later calls', async () => {
+  const { portal } = await connect(100)
+  const order: number[] = []
+  let next = 0
+  const loop = async () => {
+    while (next < 200) order.push((await portal.run(stamp, next++)).count)
+  }
+  await Promise.all(Array.from({ length: 32 }, loop))
+  expect(order).toEqual(Array.from({ length: 200 }, (_, i) => i))
+})
+
+test('equal results that wait share one copy', () => {
+  const queue = new ReplyQueue(new FrameStream(memoryWires()[0], { onFrame() {}, onClose() {} }))
+  const [first, equal, other] = [[1], [1], [2]].map((result) => queue.copy('list', result))
+  expect(equal).toBe(first)
+  expect(other).not.toEqual(first)
+})
+
+test('calls outgrow their first window while a stream keeps a queue on the link', () => {
+  let now = 0
+  using _ = vi.spyOn(performance, 'now').mockImplementation(() => now)
+  let pings = 0
+  const window = new CallWindow({ send() {}, wakeSenders() {}, sendControl: () => void pings++ }, new WindowBudget())
+  window.isOpen()
+  now += 40
+  window.onPong()
+  pings = 0
+  let burst = 0
+  for (let round = 0; round < 5; round++) {
+    for (burst = 0; window.isOpen(); burst += 30_000) window.sent(30_000)
+    now += 100
+    for (; pings > 0; pings--) window.onPong()
+  }
+  expect(burst).toBeGreaterThan(5 * BYTES)
 })
 
 test('a result that cannot be sent is named, also while others wait', async () => {
