@@ -90,6 +90,7 @@ export class Follower {
     this.#scope.onCancel(discovery.onEvent(() => this.#review()))
     this.#scope.onCancel(() => stopTimer(this.#meeting))
     grantsOfActor(runtime).onChange.push(() => this.#reviewRights())
+    grantsOfActor(runtime).onShow.push(() => this.#askAgain())
     this.#hasMetMesh = discovery.state.arbiter !== null || seesOtherMachine(discovery)
     this.#review()
   }
@@ -216,6 +217,12 @@ export class Follower {
   /** A source that has lost its right may never send another batch, so its feed is opened anew. */
   #reviewRights(): void {
     for (const source of this.sources) if (source.feed !== undefined && this.#distrust(source)) this.#stop(source)
+    this.#review()
+  }
+
+  /** This actor has other grants now, so an earlier refusal must fail no read or write. */
+  #askAgain(): void {
+    for (const source of this.sources) if (source.feed === undefined) this.#stop(source)
     this.#review()
   }
 

@@ -29,7 +29,7 @@ test('a member reads a map with subscribe, and writes with publish', async () =>
   await keeper.act(() => flags.set('beta', 1))
   await expect(listAt(member, flags)).rejects.toMatchObject({ code: 'NOT_GRANTED', right: 'subscribe flags' })
   const reading = await grant(keeper, member, 'subscribe flags')
-  await untilListed(member, flags, 'beta=1')
+  expect(await listAt(member, flags)).toEqual(['beta=1'])
   await expect(member.act(() => flags.delete('beta'))).rejects.toMatchObject({ right: 'publish flags' })
   await grant(keeper, member, 'publish flags')
   await member.act(() => flags.set('beta', 2))

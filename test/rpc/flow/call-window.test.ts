@@ -107,7 +107,7 @@ test('calls outgrow their first window while a stream keeps a queue on the link'
   let now = 0
   using _ = vi.spyOn(performance, 'now').mockImplementation(() => now)
   let pings = 0
-  const window = new CallWindow({ send() {}, wakeSenders() {}, sendControl: () => void pings++ }, new WindowBudget())
+  const window = new CallWindow({ send() {}, wakeSenders() {}, sendControl: () => pings++ }, new WindowBudget())
   window.isOpen()
   now += 40
   window.onPong()
