@@ -27,7 +27,11 @@ function giveFunction(): unknown {
   return { take }
 }
 
-const functions = expose(import.meta, { take, stamp, giveFunction }, 'window')
+async function* one(): AsyncGenerator<number> {
+  yield 1
+}
+
+const functions = expose(import.meta, { take, stamp, giveFunction, one }, 'window')
 
 async function connect(megabits: number) {
   const mesh = await meshInProcess([functions])
@@ -40,7 +44,8 @@ async function connect(megabits: number) {
   })
   link.megabits = megabits
   const portal = a.portalTo({ target: { ...b.target, addresses: [`/ip4/127.0.0.1/tcp/${link.port}/p2p/${b.id}`] } })
-  await portal.ping()
+  // A stream widens the lane's yamux window, which would otherwise grow by the real clock.
+  await Array.fromAsync(portal.run(one))
   await portal.ping()
   const burst = async (way: string) =>
     await Promise.all(
